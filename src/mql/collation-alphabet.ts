@@ -4,12 +4,12 @@
  */
 import { partitionPoint } from "../base/partition-point.ts";
 import type { StringComparator } from "../bson/compare.ts";
-import { allCharacters, SEPARATOR } from "./collation-characters.ts";
+import { allCharacters, IGNORABLE_SEPARATOR } from "./collation-characters.ts";
 
 /** ICU sorts this character after all others. */
-export const LAST = "\uffff";
+export const HIGHEST_CHARACTER = "\uffff";
 
-export class Alphabet {
+export class CollationAlphabet {
   readonly #compare: StringComparator;
   readonly #characters: readonly string[];
   /** One character for each base letter: "a", but neither "A" nor "æ". */
@@ -18,12 +18,12 @@ export class Alphabet {
   constructor(compareBase: StringComparator, contractions: readonly string[]) {
     this.#compare = compareBase;
     this.#characters = allCharacters().concat(contractions).sort(compareBase);
-    let end = SEPARATOR;
+    let end = IGNORABLE_SEPARATOR;
     for (const character of this.#characters) {
       // A character that sorts before the end of a letter begins with that letter.
       if (compareBase(character, end) <= 0) continue;
       this.#letters.push(character);
-      end = character + LAST;
+      end = character + HIGHEST_CHARACTER;
     }
   }
 

@@ -4,7 +4,7 @@
  * A control character that every collation ignores. Between two characters it prevents a
  * contraction, and ends a number.
  */
-export const SEPARATOR = "\u0001";
+export const IGNORABLE_SEPARATOR = "\u0001";
 
 /** Later planes have only ideographs without equivalents, ignorable characters and private use. */
 const CODES_END = 0x30000;
@@ -34,6 +34,6 @@ export function allCharacters(): readonly string[] {
  * Orders strings by length, then by code units. This order picks one representative among strings
  * that collate as equal.
  */
-export function compareSimplicity(a: string, b: string): number {
+export function compareByLengthThenCode(a: string, b: string): number {
   return a.length - b.length || (a < b ? -1 : Number(a > b));
 }

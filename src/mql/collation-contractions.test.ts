@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { contractionsIn, contractionsOf, hasAccentedLetters } from "./collation-contractions.ts";
+import {
+  contractionsIn,
+  localeContractions,
+  hasAccentedLetters,
+} from "./collation-contractions.ts";
 
 const compareOf = (locale: string) => new Intl.Collator(locale).compare;
 
-test("contractionsOf() returns only the contractions of the given locale", () => {
-  const czech = contractionsOf(compareOf("cs"));
-  const breton = contractionsOf(compareOf("br"));
+test("localeContractions() returns only the contractions of the given locale", () => {
+  const czech = localeContractions(compareOf("cs"));
+  const breton = localeContractions(compareOf("br"));
   assert.deepEqual(
     ["ch", "aa", "c'h"].map((each) => czech.includes(each)),
     [true, false, false],

@@ -3,7 +3,7 @@
  * Intl does not list them, so candidates are tested with the collator.
  */
 import type { StringComparator } from "../bson/compare.ts";
-import { compareSimplicity, SEPARATOR } from "./collation-characters.ts";
+import { compareByLengthThenCode, IGNORABLE_SEPARATOR } from "./collation-characters.ts";
 
 /** The maximum number of characters in an ICU contraction. */
 export const CONTRACTION_LENGTH_MAX = 8;
@@ -12,12 +12,12 @@ export const CONTRACTION_LENGTH_MAX = 8;
  * Returns whether two strings collate differently when they are adjacent than when they are
  * separated.
  */
-export function areJoined(first: string, second: string, compare: StringComparator): boolean {
-  return compare(first + second, first + SEPARATOR + second) !== 0;
+export function formContraction(first: string, second: string, compare: StringComparator): boolean {
+  return compare(first + second, first + IGNORABLE_SEPARATOR + second) !== 0;
 }
 
 function isContraction(characters: readonly string[], compare: StringComparator): boolean {
-  return compare(characters.join(""), characters.join(SEPARATOR)) !== 0;
+  return compare(characters.join(""), characters.join(IGNORABLE_SEPARATOR)) !== 0;
 }
 
 /**
@@ -32,7 +32,7 @@ export function contractionsIn(text: string, compare: StringComparator): readonl
     const some = characters.filter((_, at) => (chosen & (1 << at)) !== 0);
     if (some.length > 1 && isContraction(some, compare)) found.add(some.join(""));
   }
-  return [...found].sort(compareSimplicity);
+  return [...found].sort(compareByLengthThenCode);
 }
 
 /** Returns the characters from `first` to `last`, inclusive. */
@@ -53,7 +53,7 @@ export function hasAccentedLetters(locale: string): boolean {
     const starts = asciiLetters.map((letter) => letter + between);
     return starts.map((start) => start + accents.join(start)).join("");
   };
-  return compare(all(""), all(SEPARATOR)) !== 0;
+  return compare(all(""), all(IGNORABLE_SEPARATOR)) !== 0;
 }
 
 /** A pattern of candidate contractions: the possible strings at each position. */
@@ -88,7 +88,7 @@ function shapes(): readonly Shape[] {
 }
 
 /** Returns the contractions of a locale that match a pattern from shapes(). */
-export function contractionsOf(compare: StringComparator): readonly string[] {
+export function localeContractions(compare: StringComparator): readonly string[] {
   const append = (starts: readonly string[], ends: readonly string[]): readonly string[] => {
     return starts.flatMap((start) => ends.map((end) => start + end));
   };

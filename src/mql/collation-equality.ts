@@ -11,30 +11,33 @@ import { memoize } from "../base/maps.ts";
 import { countWork } from "../base/work-meter.ts";
 import { compareUtf8 } from "../bson/compare.ts";
 import type { StringComparator } from "../bson/compare.ts";
-import { Alphabet } from "./collation-alphabet.ts";
-import { contractionsOf } from "./collation-contractions.ts";
+import { CollationAlphabet } from "./collation-alphabet.ts";
+import { localeContractions } from "./collation-contractions.ts";
 import { TextFolder } from "./collation-fold.ts";
 import {
-  checkCollated,
-  checkMarks,
+  checkCollationLimit,
+  checkCombiningMarks,
   COMPARED_LENGTH_MAX,
   FOLDED_LENGTH_MAX,
-  limitedCompare,
+  lengthLimitedCompare,
 } from "./collation-limits.ts";
 import { collatorOf, withoutSpace } from "./collation-order.ts";
 import type { CollationLevel, Sensitivity } from "./collation-order.ts";
-import { changeInPieces, foldInPieces, PIECE_LENGTH } from "./collation-pieces.ts";
-import { Speller } from "./collation-speller.ts";
+import { transformInPieces, foldInPieces, FOLD_PIECE_LENGTH } from "./collation-pieces.ts";
+import { CollationSpeller } from "./collation-speller.ts";
 import type { Collation } from "./collation.ts";
-import { isTurnDue } from "./pauses.ts";
-import type { Working } from "./steps.ts";
+import { shouldPause } from "./pauses.ts";
+import type { Pausable } from "./steps.ts";
 
 type Fold = (text: string) => string;
 type Equality = Pick<Collation, "compareText" | "foldText" | "foldInSteps">;
 
-export function compareAndFold(levels: readonly CollationLevel[], strength: number): Equality {
+export function createCompareAndFold(
+  levels: readonly CollationLevel[],
+  strength: number,
+): Equality {
   if (strength > 4) return identicalEquality(levels);
-  const compare = limitedCompare(levels);
+  const compare = lengthLimitedCompare(levels);
   const folders = levels.map(folderOf);
   const folds = foldsOf(levels, folders);
   const foldAll = foldOf(folds);
@@ -42,12 +45,12 @@ export function compareAndFold(levels: readonly CollationLevel[], strength: numb
     countWork(folds.length * text.length);
     return foldAll(text);
   };
-  const foldInSteps = (text: string): Working<string> => foldLevels(text, levels, folds);
-  const recentFold = remembering(foldText);
+  const foldInSteps = (text: string): Pausable<string> => foldLevels(text, levels, folds);
+  const recentFold = cachedFold(foldText);
   const [only] = levels.length === 1 && levels[0]?.hidesSpace === false ? folders : [];
   const compareFolded: CountedCompare = (a, b, spent) => {
     const what = "characters of equal but not identical strings in one comparison";
-    checkCollated(spend(a, b, spent), FOLDED_LENGTH_MAX, what);
+    checkCollationLimit(spend(a, b, spent), FOLDED_LENGTH_MAX, what);
     const left = recentFold(a);
     const right = recentFold(b);
     return left === right ? 0 : compareUtf8(left, right);
@@ -56,16 +59,16 @@ export function compareAndFold(levels: readonly CollationLevel[], strength: numb
     countWork(Math.min(a.length, b.length) >> 4);
     if (a === b) return 0;
     // The collator skips a long common prefix faster than the test for ASCII does.
-    const isLong = a.length > PIECE_LENGTH;
+    const isLong = a.length > FOLD_PIECE_LENGTH;
     if (!isLong && only?.areSameAscii(a, b) === true) return 0;
-    checkMarks(a);
-    checkMarks(b);
+    checkCombiningMarks(a);
+    checkCombiningMarks(b);
     const order = compare(a, b);
     if (order !== 0 || (isLong && only?.areSameAscii(a, b) === true)) return order;
     return compareFolded(a, b, spent);
   };
   const compareLong = levelsInSteps(levels);
-  function* inSteps(a: string, b: string): Working<number> {
+  function* inSteps(a: string, b: string): Pausable<number> {
     const order = yield* compareLong(a, b);
     if (order !== 0 || only?.areSameAscii(a, b) === true) return order;
     return compareUtf8(yield* foldInSteps(a), yield* foldInSteps(b));
@@ -77,21 +80,21 @@ export function compareAndFold(levels: readonly CollationLevel[], strength: numb
  * The number of characters that one comparison of arrays or documents has folded or normalized so
  * far.
  */
-interface Spent {
+interface ProcessedLength {
   length: number;
 }
 
-type CountedCompare = (a: string, b: string, spent?: Spent) => number;
-type CompareInSteps = (a: string, b: string) => Working<number>;
+type CountedCompare = (a: string, b: string, spent?: ProcessedLength) => number;
+type CompareInSteps = (a: string, b: string) => Pausable<number>;
 
 /** Adds the length of the longer string to `spent` and returns the new total. */
-function spend(a: string, b: string, spent: Spent = { length: 0 }): number {
+function spend(a: string, b: string, spent: ProcessedLength = { length: 0 }): number {
   return (spent.length += Math.max(a.length, b.length));
 }
 
 function compareTextOf(atOnce: CountedCompare, inSteps: CompareInSteps): StringComparator {
   const unlessLong: StringComparator = (a, b) => {
-    return Math.max(a.length, b.length) > PIECE_LENGTH && a !== b ? Number.NaN : atOnce(a, b);
+    return Math.max(a.length, b.length) > FOLD_PIECE_LENGTH && a !== b ? Number.NaN : atOnce(a, b);
   };
   const forParts = (): StringComparator => {
     const spent = { length: 0 };
@@ -104,21 +107,21 @@ function compareTextOf(atOnce: CountedCompare, inSteps: CompareInSteps): StringC
 function levelsInSteps(levels: readonly CollationLevel[]): CompareInSteps {
   const collators = levels.map((level) => [level, collatorOf(level)] as const);
   return function* (a, b) {
-    checkMarks(a);
-    checkMarks(b);
+    checkCombiningMarks(a);
+    checkCombiningMarks(b);
     for (const [level, compare] of collators) {
       // The collator needs whole texts: a letter at the end outweighs an accent at the beginning.
       const order = compare(yield* visibleText(a, level), yield* visibleText(b, level));
       countWork(Math.min(a.length, b.length) >> 4);
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
       if (order !== 0) return order;
     }
     return 0;
   };
 }
 
-function* visibleText(text: string, { hidesSpace }: CollationLevel): Working<string> {
-  return hidesSpace ? yield* changeInPieces(text, withoutSpace) : text;
+function* visibleText(text: string, { hidesSpace }: CollationLevel): Pausable<string> {
+  return hidesSpace ? yield* transformInPieces(text, withoutSpace) : text;
 }
 
 function decomposed(text: string): string {
@@ -136,7 +139,7 @@ const fromAccents = /[\u0300-\uffff]/;
  * always detect this.
  */
 function identicalEquality(levels: readonly CollationLevel[]): Equality {
-  const compare = limitedCompare(levels);
+  const compare = lengthLimitedCompare(levels);
   const compareLong = levelsInSteps(levels);
   const foldText: Fold = (text) => {
     countWork(text.length >> 2);
@@ -149,18 +152,18 @@ function identicalEquality(levels: readonly CollationLevel[]): Equality {
     const order = isPlain ? compare(a, b) : 0;
     if (order !== 0) return order;
     const what = "characters in one comparison at strength 5";
-    checkCollated(spend(a, b, spent), COMPARED_LENGTH_MAX, what);
-    checkMarks(a);
-    checkMarks(b);
+    checkCollationLimit(spend(a, b, spent), COMPARED_LENGTH_MAX, what);
+    checkCombiningMarks(a);
+    checkCombiningMarks(b);
     const left = foldText(a);
     const right = foldText(b);
     return (isPlain ? 0 : compare(left, right)) || compareUtf8(left, right);
   };
-  function* foldInSteps(text: string): Working<string> {
-    checkMarks(text);
-    return yield* changeInPieces(text, decomposed);
+  function* foldInSteps(text: string): Pausable<string> {
+    checkCombiningMarks(text);
+    return yield* transformInPieces(text, decomposed);
   }
-  function* inSteps(a: string, b: string): Working<number> {
+  function* inSteps(a: string, b: string): Pausable<number> {
     const isPlain = arePlain(a, b);
     const order = isPlain ? yield* compareLong(a, b) : 0;
     if (order !== 0) return order;
@@ -197,8 +200,8 @@ function* foldLevels(
   text: string,
   levels: readonly CollationLevel[],
   folds: readonly Fold[],
-): Working<string> {
-  checkMarks(text);
+): Pausable<string> {
+  checkCombiningMarks(text);
   const folded: string[] = [];
   for (const [at, fold] of folds.entries()) {
     // A number or a contraction continues across any number of hidden spaces.
@@ -218,7 +221,7 @@ const RECENT_LENGTH_MAX = 100;
 /**
  * Caches the results of `fold`, because a sort or a filter compares the same strings repeatedly.
  */
-function remembering(fold: Fold): Fold {
+function cachedFold(fold: Fold): Fold {
   const cached = memoize(RECENT_MAX, fold);
   return (text) => (text.length > RECENT_LENGTH_MAX ? fold(text) : cached(text));
 }
@@ -239,10 +242,14 @@ function folderOf(level: CollationLevel): TextFolder {
   };
   const { sensitivity, numeric = false, ignorePunctuation } = level.options;
   const name = JSON.stringify([locale, numeric, ignorePunctuation]);
-  const alphabet = (): Alphabet => alphabetOf(name, compareBy);
-  const spellerOf = (own: Sensitivity): Speller => {
+  const alphabet = (): CollationAlphabet => alphabetOf(name, compareBy);
+  const spellerOf = (own: Sensitivity): CollationSpeller => {
     const next = coarser[own];
-    return new Speller({ compare: compareBy(own), coarser: next && spellerOf(next), alphabet });
+    return new CollationSpeller({
+      compare: compareBy(own),
+      coarser: next && spellerOf(next),
+      alphabet,
+    });
   };
   const speller = spellerOf(sensitivity);
   const compareBase = compareBy("base");
@@ -251,12 +258,15 @@ function folderOf(level: CollationLevel): TextFolder {
 
 /** The maximum number of cached alphabets. Each takes 2 MB, and a tenth of a second to build. */
 const ALPHABETS_MAX = 64;
-const alphabets = new Map<string, Alphabet>();
+const alphabets = new Map<string, CollationAlphabet>();
 
-function alphabetOf(name: string, compareBy: (own: Sensitivity) => StringComparator): Alphabet {
+function alphabetOf(
+  name: string,
+  compareBy: (own: Sensitivity) => StringComparator,
+): CollationAlphabet {
   let alphabet = alphabets.get(name);
   if (alphabet === undefined) {
-    alphabet = new Alphabet(compareBy("base"), contractionsOf(compareBy("variant")));
+    alphabet = new CollationAlphabet(compareBy("base"), localeContractions(compareBy("variant")));
     if (alphabets.size >= ALPHABETS_MAX) alphabets.delete(alphabets.keys().next().value as string);
     alphabets.set(name, alphabet);
   }

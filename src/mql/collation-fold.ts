@@ -16,10 +16,10 @@
  * indexes, so a change to any result requires a new FOLD_VERSION.
  */
 import type { StringComparator } from "../bson/compare.ts";
-import { SEPARATOR } from "./collation-characters.ts";
-import { areJoined, CONTRACTION_LENGTH_MAX } from "./collation-contractions.ts";
-import type { Speller } from "./collation-speller.ts";
-import { codesOf, TextBuilder } from "./text-builder.ts";
+import { IGNORABLE_SEPARATOR } from "./collation-characters.ts";
+import { formContraction, CONTRACTION_LENGTH_MAX } from "./collation-contractions.ts";
+import type { CollationSpeller } from "./collation-speller.ts";
+import { codeUnitsOf, TextBuilder } from "./text-builder.ts";
 
 /**
  * The version of the folding algorithm. Indexes with another version are rebuilt. Indexes of
@@ -31,7 +31,7 @@ export interface FoldOptions {
   readonly compare: StringComparator;
   /** Compares by base letters alone. */
   readonly compareBase: StringComparator;
-  readonly speller: Speller;
+  readonly speller: CollationSpeller;
   /** Whether runs of digits are compared as numbers. */
   readonly hasNumbers: boolean;
 }
@@ -58,7 +58,7 @@ const ASCII_END = 0x80;
  */
 const IDEOGRAPHS_START = 0x3400;
 /** The maximum number of cached clusters and character pairs. */
-const KNOWN_MAX = 50_000;
+const CACHE_ENTRIES_MAX = 50_000;
 /**
  * The maximum number of distinct contractions in one string. Finding their units is slow, and no
  * language has nearly this many.
@@ -82,7 +82,7 @@ export class TextFolder {
    */
   readonly #ascii: readonly string[] | undefined;
   readonly #characters = new Map<number, Cluster>();
-  #known = 0;
+  #cacheSize = 0;
 
   constructor(options: FoldOptions) {
     this.#options = options;
@@ -115,10 +115,10 @@ export class TextFolder {
   #foldAny(text: string): string | undefined {
     if (canHangIcu(text)) return undefined;
     return (
-      this.#checked(text, this.#clustersByPairs(text)) ??
-      this.#checked(text, this.#clustersByCuts(text.normalize("NFD"))) ??
+      this.#joinAndVerify(text, this.#clustersByPairs(text)) ??
+      this.#joinAndVerify(text, this.#clustersByCuts(text.normalize("NFD"))) ??
       // ICU does not always compare a text as its normal form.
-      this.#checked(text, this.#clustersByCuts(text))
+      this.#joinAndVerify(text, this.#clustersByCuts(text))
     );
   }
 
@@ -149,7 +149,7 @@ export class TextFolder {
    * Joins the folded clusters. Returns undefined if the collator does not find them equal to
    * `text`.
    */
-  #checked(text: string, clusters: readonly Cluster[] | undefined): string | undefined {
+  #joinAndVerify(text: string, clusters: readonly Cluster[] | undefined): string | undefined {
     if (clusters === undefined) return undefined;
     const { folded, spelled } = builders;
     let hidesAccents = false;
@@ -207,7 +207,7 @@ export class TextFolder {
       at += length;
       const own = text.slice(start, at);
       if (own.length > CLUSTER_LENGTH_MAX || contractions.size > CONTRACTIONS_MAX) return undefined;
-      if (areJoined(own, matchAt(ahead, text, at) ?? "", this.#options.compare)) continue;
+      if (formContraction(own, matchAt(ahead, text, at) ?? "", this.#options.compare)) continue;
       start = at;
       if (this.#options.hasNumbers && number.test(own)) {
         clusters.push(this.#number(own));
@@ -225,7 +225,7 @@ export class TextFolder {
   #character(code: number): Cluster {
     let cluster = this.#characters.get(code);
     if (cluster === undefined) {
-      this.#makeRoom();
+      this.#reserveCacheEntry();
       cluster = this.#cluster(String.fromCodePoint(code));
       this.#characters.set(code, cluster);
     }
@@ -236,9 +236,9 @@ export class TextFolder {
     if (code >= IDEOGRAPHS_START || cluster.text.length >= CONTRACTION_LENGTH_MAX) return null;
     let longer = cluster.longer?.get(code);
     if (longer === undefined) {
-      this.#makeRoom();
+      this.#reserveCacheEntry();
       const character = String.fromCodePoint(code);
-      const isJoined = areJoined(cluster.text, character, this.#options.compare);
+      const isJoined = formContraction(cluster.text, character, this.#options.compare);
       longer = isJoined ? this.#cluster(cluster.text + character) : null;
       cluster.longer ??= new Map();
       cluster.longer.set(code, longer);
@@ -246,10 +246,10 @@ export class TextFolder {
     return longer;
   }
 
-  #makeRoom(): void {
-    if (++this.#known < KNOWN_MAX) return;
+  #reserveCacheEntry(): void {
+    if (++this.#cacheSize < CACHE_ENTRIES_MAX) return;
     this.#characters.clear();
-    this.#known = 0;
+    this.#cacheSize = 0;
   }
 
   #cluster(text: string): Cluster {
@@ -260,8 +260,8 @@ export class TextFolder {
     const isUsable = hidesAccents || !speller.hidesAccents(units.at(-1) ?? "");
     return {
       text,
-      folded: codesOf(units.map((unit) => (isCharacter(unit) ? unit : enclosed(unit)))),
-      spelled: codesOf((isUsable ? units : [text]).map((unit) => unit + SEPARATOR)),
+      folded: codeUnitsOf(units.map((unit) => (isCharacter(unit) ? unit : enclosed(unit)))),
+      spelled: codeUnitsOf((isUsable ? units : [text]).map((unit) => unit + IGNORABLE_SEPARATOR)),
       isAccent: compareBase(text, "") === 0,
       hidesAccents,
       longer: undefined,
@@ -273,8 +273,8 @@ export class TextFolder {
     const numbers = numbersIn(text.replaceAll(/\D/gu, (digit) => speller.spell(digit).join("")));
     return {
       text,
-      folded: codesOf(numbers.map(enclosed)),
-      spelled: codesOf(numbers.map((each) => each + SEPARATOR)),
+      folded: codeUnitsOf(numbers.map(enclosed)),
+      spelled: codeUnitsOf(numbers.map((each) => each + IGNORABLE_SEPARATOR)),
       isAccent: false,
       hidesAccents: false,
       longer: undefined,
@@ -346,6 +346,11 @@ function hasAsciiContractions({ compare, hasNumbers }: FoldOptions): boolean {
     const isNumber = hasNumbers && number.test(first);
     const seconds = isNumber ? printable.filter((each) => !number.test(each)) : printable;
     const pairs = (between: string) => seconds.map((each) => first + between + each);
-    return compare(pairs("").join(SEPARATOR), pairs(SEPARATOR).join(SEPARATOR)) !== 0;
+    return (
+      compare(
+        pairs("").join(IGNORABLE_SEPARATOR),
+        pairs(IGNORABLE_SEPARATOR).join(IGNORABLE_SEPARATOR),
+      ) !== 0
+    );
   });
 }

@@ -24,14 +24,14 @@ const MARKS_MAX = 2_048;
 const MARKS_START = 0x300;
 
 /** Throws if `count` exceeds `max`. `what` names the counted items in the error message. */
-export function checkCollated(count: number, max: number, what: string): void {
+export function checkCollationLimit(count: number, max: number, what: string): void {
   if (count <= max) return;
   const text = `Collation cannot process ${count} ${what}: expected at most ${max}`;
   throw mqlError("ExceededMemoryLimit", text, { kind: "TOO_LARGE" });
 }
 
 /** Works like compareLevels(), but throws instead of reading all of a very long string. */
-export function limitedCompare(levels: readonly CollationLevel[]): StringComparator {
+export function lengthLimitedCompare(levels: readonly CollationLevel[]): StringComparator {
   const compare = compareLevels(levels);
   const hidesSpace = levels.some((level) => level.hidesSpace);
   const max = COMPARED_LENGTH_MAX;
@@ -45,9 +45,9 @@ export function limitedCompare(levels: readonly CollationLevel[]): StringCompara
   return (a, b) => {
     const length = Math.max(a.length, b.length);
     if (hidesSpace) {
-      checkCollated(length, max, 'characters in one comparison with maxVariable "space"');
+      checkCollationLimit(length, max, 'characters in one comparison with maxVariable "space"');
     } else if (length > max && !beginsBefore(a, b) && !beginsBefore(b, a)) {
-      checkCollated(length, max, "characters of strings that begin with the same letters");
+      checkCollationLimit(length, max, "characters of strings that begin with the same letters");
     }
     return compare(a, b);
   };
@@ -63,7 +63,7 @@ const marksAround = new RegExp(`(?=\\p{M})(?<=(\\p{M}*))\\p{M}{1,${MARKS_MAX + 1
  * Throws if a string has too many combining marks in long runs. Sampling at intervals of MARK_RUN
  * is enough to hit every long run.
  */
-export function checkMarks(text: string): void {
+export function checkCombiningMarks(text: string): void {
   if (text.length <= MARKS_MAX) return;
   let count = 0;
   for (let at = 0; at < text.length; at += MARK_RUN) {
@@ -75,6 +75,10 @@ export function checkMarks(text: string): void {
     const length = match[0].length + (match[1] as string).length;
     if (length <= MARK_RUN) continue;
     count += length;
-    checkCollated(count, MARKS_MAX, `or more combining marks in runs longer than ${MARK_RUN}`);
+    checkCollationLimit(
+      count,
+      MARKS_MAX,
+      `or more combining marks in runs longer than ${MARK_RUN}`,
+    );
   }
 }

@@ -4,14 +4,14 @@
  * positions is one piece, whose length is limited.
  */
 import { countWork } from "../base/work-meter.ts";
-import { checkCollated, FOLDED_LENGTH_MAX } from "./collation-limits.ts";
-import { isTurnDue } from "./pauses.ts";
-import type { Working } from "./steps.ts";
+import { checkCollationLimit, FOLDED_LENGTH_MAX } from "./collation-limits.ts";
+import { shouldPause } from "./pauses.ts";
+import type { Pausable } from "./steps.ts";
 
 type Fold = (text: string) => string;
 
 /** The number of characters that are folded between pauses, which takes about a millisecond. */
-export const PIECE_LENGTH = 8_192;
+export const FOLD_PIECE_LENGTH = 8_192;
 /**
  * The number of characters tested on each side of a split position. It exceeds the length of any
  * contraction.
@@ -28,10 +28,14 @@ const independent = /[\p{Lu}\p{Ll}\p{Lo}\p{N}\p{P}\p{S}\p{Z}\t\n\r]/gu;
 let baseCollator: Intl.Collator | undefined;
 
 /** Folds a long string with pauses. `fold` must be the folding function of a single level. */
-export function* foldInPieces(text: string, fold: Fold, length = PIECE_LENGTH): Working<string> {
+export function* foldInPieces(
+  text: string,
+  fold: Fold,
+  length = FOLD_PIECE_LENGTH,
+): Pausable<string> {
   const pieces: string[] = [];
   for (let start = 0, end = 0; start < text.length;) {
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
     independent.lastIndex = end + length;
     end = independent.exec(text)?.index ?? text.length;
     checkUncut(end - start);
@@ -49,23 +53,23 @@ export function* foldInPieces(text: string, fold: Fold, length = PIECE_LENGTH): 
 }
 
 function checkUncut(length: number): void {
-  checkCollated(length, FOLDED_LENGTH_MAX, "characters of a string that cannot be split");
+  checkCollationLimit(length, FOLDED_LENGTH_MAX, "characters of a string that cannot be split");
 }
 
 const noMark = /\P{M}/gu;
 
 /**
  * Applies `change` to a long string with pauses. `change` must treat each character and its
- * combining marks independently, and the string must have passed checkMarks().
+ * combining marks independently, and the string must have passed checkCombiningMarks().
  */
-export function* changeInPieces(
+export function* transformInPieces(
   text: string,
   change: Fold,
-  length = PIECE_LENGTH,
-): Working<string> {
+  length = FOLD_PIECE_LENGTH,
+): Pausable<string> {
   const pieces: string[] = [];
   for (let start = 0, end = 0; start < text.length; start = end) {
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
     noMark.lastIndex = start + length;
     end = noMark.exec(text)?.index ?? text.length;
     countWork((end - start) >> 1);

@@ -6,9 +6,9 @@
  * sorts between its lowest and highest continuation, so wrong candidates are rejected early.
  */
 import type { StringComparator } from "../bson/compare.ts";
-import { SEPARATOR } from "./collation-characters.ts";
+import { IGNORABLE_SEPARATOR } from "./collation-characters.ts";
 
-export interface Candidate {
+export interface UnitCandidate {
   readonly unit: string;
   /** The position in the outline after this unit. An accent does not advance the position. */
   readonly end: number;
@@ -21,9 +21,9 @@ interface Bounds {
 }
 
 /** `candidates` has an element for each position in the outline, and one for its end. */
-export function findUnits(
+export function findCollationUnits(
   text: string,
-  candidates: readonly (readonly Candidate[])[],
+  candidates: readonly (readonly UnitCandidate[])[],
   compare: StringComparator,
 ): readonly string[] | undefined {
   const bounds = boundsOf(text, candidates, compare);
@@ -42,7 +42,7 @@ export function findUnits(
     // Letters are tried before accents, because there are hundreds of accents and most letters have
     // none.
     for (const { unit, end } of candidates[at]?.toReversed() ?? []) {
-      const units = search(start + unit + SEPARATOR, end);
+      const units = search(start + unit + IGNORABLE_SEPARATOR, end);
       if (units !== undefined) return [unit, ...units];
     }
     return undefined;
@@ -56,7 +56,7 @@ export function findUnits(
  */
 function boundsOf(
   text: string,
-  candidates: readonly (readonly Candidate[])[],
+  candidates: readonly (readonly UnitCandidate[])[],
   compare: StringComparator,
 ): readonly (Bounds | undefined)[] {
   const bounds: (Bounds | undefined)[] = [];
@@ -69,15 +69,18 @@ function boundsOf(
       if (end === at && compare(unit, highestAccent) > 0) highestAccent = unit;
       const rest = bounds[end];
       if (rest === undefined) continue;
-      const lower = unit + SEPARATOR + rest.low;
-      const higher = unit + SEPARATOR + rest.high;
+      const lower = unit + IGNORABLE_SEPARATOR + rest.low;
+      const higher = unit + IGNORABLE_SEPARATOR + rest.high;
       if (low === undefined || compare(lower, low) < 0) low = lower;
       if (high === undefined || compare(higher, high) > 0) high = higher;
     }
     if (low === undefined || high === undefined) continue;
     // The upper bound starts with more accents than the string can contain, because an accent
     // outweighs any letter at this level.
-    bounds[at] = { low, high: (highestAccent + SEPARATOR).repeat(text.length + 1) + high };
+    bounds[at] = {
+      low,
+      high: (highestAccent + IGNORABLE_SEPARATOR).repeat(text.length + 1) + high,
+    };
   }
   return bounds;
 }

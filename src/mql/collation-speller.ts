@@ -10,12 +10,12 @@
  * Invariant: the units, with SEPARATOR between them, compare as equal to the text.
  */
 import type { StringComparator } from "../bson/compare.ts";
-import { LAST } from "./collation-alphabet.ts";
-import type { Alphabet } from "./collation-alphabet.ts";
-import { compareSimplicity, SEPARATOR } from "./collation-characters.ts";
+import { HIGHEST_CHARACTER } from "./collation-alphabet.ts";
+import type { CollationAlphabet } from "./collation-alphabet.ts";
+import { compareByLengthThenCode, IGNORABLE_SEPARATOR } from "./collation-characters.ts";
 import { contractionsIn } from "./collation-contractions.ts";
-import { findUnits } from "./collation-search.ts";
-import type { Candidate } from "./collation-search.ts";
+import { findCollationUnits } from "./collation-search.ts";
+import type { UnitCandidate } from "./collation-search.ts";
 
 export interface SpellerOptions {
   readonly compare: StringComparator;
@@ -23,12 +23,12 @@ export interface SpellerOptions {
    * The speller for the next coarser sensitivity, or undefined if `compare` considers only base
    * letters.
    */
-  readonly coarser: Speller | undefined;
+  readonly coarser: CollationSpeller | undefined;
   /**
    * Returns the alphabet. It is built lazily, because building is slow and ASCII strings do not
    * need it.
    */
-  readonly alphabet: () => Alphabet;
+  readonly alphabet: () => CollationAlphabet;
 }
 
 /**
@@ -38,15 +38,15 @@ export interface SpellerOptions {
 const TEXT_LENGTH_MAX = 32;
 const LETTERS_MAX = 32;
 /** The maximum number of results in each cache. */
-const KNOWN_MAX = 20_000;
+const CACHE_ENTRIES_MAX = 20_000;
 
 const ascii = Array.from({ length: 0x80 }, (_, code) => String.fromCharCode(code));
 const ACCENT = "\u0301";
 
-export class Speller {
+export class CollationSpeller {
   readonly compare: StringComparator;
-  readonly #coarser: Speller | undefined;
-  readonly #alphabet: () => Alphabet;
+  readonly #coarser: CollationSpeller | undefined;
+  readonly #alphabet: () => CollationAlphabet;
   readonly #spellings = new Map<string, readonly string[]>();
   readonly #variants = new Map<string, readonly string[]>();
 
@@ -57,7 +57,7 @@ export class Speller {
   }
 
   spell(text: string): readonly string[] {
-    return remembered(this.#spellings, text, () => this.#spell(text));
+    return cached(this.#spellings, text, () => this.#spell(text));
   }
 
   /**
@@ -66,7 +66,7 @@ export class Speller {
    */
   hidesAccents(text: string): boolean {
     if (this.compare(ACCENT, "") === 0) return false;
-    return this.compare(text + SEPARATOR + ACCENT, text) === 0;
+    return this.compare(text + IGNORABLE_SEPARATOR + ACCENT, text) === 0;
   }
 
   #spell(text: string): readonly string[] {
@@ -97,9 +97,9 @@ export class Speller {
     if (coarser === undefined) return this.#letters(text, parts, []);
     const outline = coarser.spell(text);
     const candidates = Array.from({ length: outline.length + 1 }, (_, start) => {
-      const found: Candidate[] = [];
+      const found: UnitCandidate[] = [];
       for (let end = start; end <= outline.length; end++) {
-        const span = outline.slice(start, end).join(SEPARATOR);
+        const span = outline.slice(start, end).join(IGNORABLE_SEPARATOR);
         const fitting = parts.filter((each) => coarser.compare(each, span) === 0);
         for (const unit of [...this.#variantsOf(span, coarser), ...fitting]) {
           const isWhole = end - start === outline.length && this.compare(unit, text) === 0;
@@ -108,7 +108,7 @@ export class Speller {
       }
       return found;
     });
-    return findUnits(text, candidates, this.compare);
+    return findCollationUnits(text, candidates, this.compare);
   }
 
   /** Returns the base letters of `text`. `found` holds the leading letters found so far. */
@@ -117,13 +117,13 @@ export class Speller {
     contractions: readonly string[],
     found: readonly string[],
   ): readonly string[] | undefined {
-    const start = found.map((letter) => letter + SEPARATOR).join("");
+    const start = found.map((letter) => letter + IGNORABLE_SEPARATOR).join("");
     if (this.compare(start, text) === 0) return found.length > 1 ? found : undefined;
     if (found.length === LETTERS_MAX) return undefined;
     const next = [this.#alphabet().letterAfter(start, text), ...contractions].find((letter) => {
       if (letter === undefined || this.compare(letter, "") === 0) return false;
       const longer = start + letter;
-      return this.compare(longer, text) <= 0 && this.compare(text, longer + LAST) < 0;
+      return this.compare(longer, text) <= 0 && this.compare(text, longer + HIGHEST_CHARACTER) < 0;
     });
     return next === undefined ? undefined : this.#letters(text, contractions, [...found, next]);
   }
@@ -132,8 +132,8 @@ export class Speller {
    * Returns the characters that are equal to `text` at the coarser sensitivity. Characters that are
    * also equal to each other at this sensitivity are listed once.
    */
-  #variantsOf(text: string, coarser: Speller): readonly string[] {
-    return remembered(this.#variants, text, () => {
+  #variantsOf(text: string, coarser: CollationSpeller): readonly string[] {
+    return cached(this.#variants, text, () => {
       const sorted = this.#alphabet()
         .equalTo(text)
         .filter((each) => this.compare(each, "") !== 0 && coarser.compare(each, text) === 0)
@@ -147,15 +147,17 @@ export class Speller {
    * cannot replace one that does not.
    */
   #comparePreference(a: string, b: string): number {
-    return Number(this.hidesAccents(a)) - Number(this.hidesAccents(b)) || compareSimplicity(a, b);
+    return (
+      Number(this.hidesAccents(a)) - Number(this.hidesAccents(b)) || compareByLengthThenCode(a, b)
+    );
   }
 }
 
-function remembered<T>(known: Map<string, T>, text: string, make: () => T): T {
+function cached<T>(known: Map<string, T>, text: string, make: () => T): T {
   let value = known.get(text);
   if (value === undefined) {
     value = make();
-    if (known.size >= KNOWN_MAX) known.clear();
+    if (known.size >= CACHE_ENTRIES_MAX) known.clear();
     known.set(text, value);
   }
   return value;

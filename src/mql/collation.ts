@@ -4,14 +4,14 @@
  */
 import type { StringComparator } from "../bson/compare.ts";
 import type { BsonDocument } from "../bson/types.ts";
-import type { Working } from "./steps.ts";
+import type { Pausable } from "./steps.ts";
 
 export interface Collation {
   readonly compareText: StringComparator;
   /** Returns a canonical form that all equal strings share. Index keys and groups use it. */
   foldText(text: string): string;
   /** Works like foldText(), but pauses in long strings. It is omitted if folding is always fast. */
-  readonly foldInSteps?: (text: string) => Working<string>;
+  readonly foldInSteps?: (text: string) => Pausable<string>;
   /**
    * All options including defaults, as MongoDB reports them. Equal collations have equal options.
    */

@@ -8,9 +8,9 @@ import {
 } from "../bson/compare.ts";
 import type { StringComparator } from "../bson/compare.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
-import { interruptible } from "./large-values.ts";
-import { isTurnDue } from "./pauses.ts";
-import type { Working } from "./steps.ts";
+import { runInterruptibly } from "./large-values.ts";
+import { shouldPause } from "./pauses.ts";
+import type { Pausable } from "./steps.ts";
 
 type Nested = BsonArray | BsonDocument;
 
@@ -18,23 +18,33 @@ type Nested = BsonArray | BsonDocument;
  * The result of a comparison (negative, 0 or positive), or a generator that computes it if the
  * comparison is slow.
  */
-export type Order = number | Working<number>;
+export type ComparisonOrSteps = number | Pausable<number>;
 
 /** Works like compareInSteps(), but avoids the cost of a generator for a short comparison. */
-export function orderOf(a: BsonValue, b: BsonValue, compareText?: StringComparator): Order {
+export function compareOrSteps(
+  a: BsonValue,
+  b: BsonValue,
+  compareText?: StringComparator,
+): ComparisonOrSteps {
   return compareWithinBudget(a, b, compareText) ?? compareParts(a, b, compareText);
 }
 
 /** Works like compareValues(), but can be interrupted; see pauses.ts. */
-export function compareLarge(a: BsonValue, b: BsonValue, compareText?: StringComparator): number {
-  return compareWithinBudget(a, b, compareText) ?? interruptible(compareParts(a, b, compareText));
+export function compareInterruptibly(
+  a: BsonValue,
+  b: BsonValue,
+  compareText?: StringComparator,
+): number {
+  return (
+    compareWithinBudget(a, b, compareText) ?? runInterruptibly(compareParts(a, b, compareText))
+  );
 }
 
 export function* compareInSteps(
   a: BsonValue,
   b: BsonValue,
   compareText?: StringComparator,
-): Working<number> {
+): Pausable<number> {
   return compareWithinBudget(a, b, compareText) ?? (yield* compareParts(a, b, compareText));
 }
 
@@ -43,12 +53,12 @@ function* compareParts(
   a: BsonValue,
   b: BsonValue,
   compareText?: StringComparator,
-): Working<number> {
+): Pausable<number> {
   if (!isDocumentOrArray(a))
     return yield* must(compareText?.inSteps)(stringOrSymbolText(a), stringOrSymbolText(b));
   const others = (b as Nested).entries();
   for (const part of a.entries()) {
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
     const other = others.next().value;
     if (other === undefined) return 1;
     const order =

@@ -8,17 +8,21 @@ import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { compileExpression } from "./expression/compile-expression.ts";
 import type { Expression } from "./expression/expression.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
-import { metaOf } from "./meta-number.ts";
+import { metadataGetter } from "./meta-number.ts";
 import type { MetaContext } from "./meta-number.ts";
-import { bytesOf, fieldOf } from "./mql-document.ts";
+import { toEncoded, topLevelValue } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mongoCodeOf, mqlError } from "./mql-error.ts";
 import { withField } from "./pipeline/field-path.ts";
 import type { FieldPath } from "./pipeline/field-path.ts";
-import { childOf, newNode, projector } from "./pipeline/projection-tree.ts";
+import {
+  getOrCreateChild,
+  newProjectionNode,
+  createProjector,
+} from "./pipeline/projection-tree.ts";
 import type { ProjectionKind, ProjectionNode } from "./pipeline/projection-tree.ts";
-import { positioned, sliced } from "./projection-arrays.ts";
-import type { ChangeValue } from "./projection-arrays.ts";
+import { positionalTransform, sliceTransform } from "./projection-arrays.ts";
+import type { ValueTransform } from "./projection-arrays.ts";
 import { parseProjection } from "./projection-spec.ts";
 import type { ProjectionPart, ProjectionSpec } from "./projection-spec.ts";
 import type { Projection } from "./projection.ts";
@@ -42,7 +46,7 @@ export function compileProjection(
  */
 interface ArrayChange {
   readonly path: FieldPath;
-  changeOf(original: Buffer): ChangeValue;
+  changeOf(original: Buffer): ValueTransform;
 }
 
 class FindProjection implements Projection {
@@ -56,8 +60,8 @@ class FindProjection implements Projection {
   constructor({ type, parts }: ProjectionSpec, context: MetaContext) {
     this.#context = context;
     this.hasExpressions = parts.some(({ kind }) => kind === "expression");
-    const listed = newNode();
-    const computed = newNode();
+    const listed = newProjectionNode();
+    const computed = newProjectionNode();
     const isInclusion = type === "inclusion";
     for (const part of parts) {
       const expression = this.#computed(part);
@@ -76,7 +80,7 @@ class FindProjection implements Projection {
       .filter(
         ([kind, { listed: own, order }]) => kind === "inclusion" || own.size + order.length > 0,
       )
-      .map(([kind, node]) => projector(kind, node, variables));
+      .map(([kind, node]) => createProjector(kind, node, variables));
     this.#changes = parts
       .map((part) => this.#arrayChange(part))
       .filter((each) => each !== undefined);
@@ -86,7 +90,7 @@ class FindProjection implements Projection {
     this.#original = document;
     let projected: MqlDocument = document;
     for (const step of this.#steps) projected = step(projected);
-    let bytes = bytesOf(projected);
+    let bytes = toEncoded(projected);
     for (const { path, changeOf } of this.#changes) {
       const [top = "", ...rest] = path;
       const value = readField(bytes, top);
@@ -100,7 +104,7 @@ class FindProjection implements Projection {
       case "expression":
         return this.#expression(part.expression, part.noSlice);
       case "meta": {
-        const meta = metaOf(part.name, this.#context);
+        const meta = metadataGetter(part.name, this.#context);
         return this.#ofOriginal((document) => meta(document));
       }
       case "element": {
@@ -108,7 +112,7 @@ class FindProjection implements Projection {
         const [name = ""] = part.path;
         return this.#ofOriginal((document) => {
           const index = filter.matches(document) ? filter.positionIn(document) : undefined;
-          const array = index === undefined ? undefined : fieldOf(document, name);
+          const array = index === undefined ? undefined : topLevelValue(document, name);
           return isArray(array) ? [array[index as number] as BsonValue] : undefined;
         });
       }
@@ -141,7 +145,7 @@ class FindProjection implements Projection {
 
   #arrayChange(part: ProjectionPart): ArrayChange | undefined {
     if (part.kind === "slice") {
-      const change = sliced(part.slice);
+      const change = sliceTransform(part.slice);
       return { path: part.path, changeOf: () => change };
     }
     if (part.kind !== "position") return undefined;
@@ -149,7 +153,10 @@ class FindProjection implements Projection {
     if (filter === undefined) {
       throw mqlError(51050, "Projections with a positional operator require a matcher");
     }
-    return { path: part.path, changeOf: (original) => positioned(filter.positionIn(original)) };
+    return {
+      path: part.path,
+      changeOf: (original) => positionalTransform(filter.positionIn(original)),
+    };
   }
 }
 
@@ -157,7 +164,7 @@ class FindProjection implements Projection {
 function nodeAt(root: ProjectionNode, path: FieldPath): ProjectionNode {
   let node = root;
   for (const name of path.slice(0, -1)) {
-    node = childOf(node, name);
+    node = getOrCreateChild(node, name);
   }
   return node;
 }

@@ -4,10 +4,10 @@ import { parseExtendedDocument } from "../bson/extended-json.ts";
 import { encodeDocument } from "../bson/write.ts";
 import { compileSort } from "./compile-sort.ts";
 import { makeCollation } from "./make-collation.ts";
-import { fieldOf } from "./mql-document.ts";
+import { topLevelValue } from "./mql-document.ts";
 import { mongoCodeOf } from "./mql-error.ts";
 import { sortDocuments } from "./sort-documents.ts";
-import { resultsOf } from "./steps.ts";
+import { resultsWithoutPauses } from "./steps.ts";
 
 /** Sorts the documents and returns their ids. */
 function sorted(spec: string, documents: readonly string[], collation?: string): unknown[] {
@@ -21,8 +21,8 @@ function sorted(spec: string, documents: readonly string[], collation?: string):
     // Documents that a pipeline has decoded and changed must sort like encoded documents.
     return at % 2 === 0 ? encodeDocument(document) : document;
   });
-  const results = resultsOf(sortDocuments(input, order, {}));
-  return Array.from(results, (document) => fieldOf(document, "_id"));
+  const results = resultsWithoutPauses(sortDocuments(input, order, {}));
+  return Array.from(results, (document) => topLevelValue(document, "_id"));
 }
 
 const types = [

@@ -5,72 +5,72 @@ import { invertedKey } from "../bson/ordered-key.ts";
 import { isDocument, isNumeric } from "../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
 import {
-  bytesIfSmall,
+  encodeIfSmall,
   encodeInSteps,
-  interruptible,
-  LARGE_BYTES,
+  runInterruptibly,
+  LARGE_VALUE_BYTES,
   readInSteps,
 } from "./large-values.ts";
-import { isMetaName, metaOf } from "./meta-number.ts";
-import type { Meta, MetaContext } from "./meta-number.ts";
-import { bytesOf } from "./mql-document.ts";
+import { isMetaName, metadataGetter } from "./meta-number.ts";
+import type { MetadataGetter, MetaContext } from "./meta-number.ts";
+import { toEncoded } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
-import { fieldPath } from "./pipeline/field-path.ts";
+import { parseFieldPath } from "./pipeline/field-path.ts";
 import { showField, showValue } from "./show-value.ts";
 import {
-  firstKey,
-  firstKeyInSteps,
-  keepKey,
-  keepLargeKey,
-  keepValue,
-  plainKey,
-  sortPath,
+  readSortKey,
+  readSortKeyInSteps,
+  toOrderedKeyPart,
+  toOrderedKeyPartInSteps,
+  toDecodedKeyPart,
+  readTopLevelKeyPart,
+  parseSortPath,
 } from "./sort-order-keys.ts";
 import type { SortKeyReader } from "./sort-order-keys.ts";
 import type { SortField, SortKey, SortOrder } from "./sort-order.ts";
-import type { Working } from "./steps.ts";
-import { isWhole, wholeNumber } from "./whole-number.ts";
+import type { Pausable } from "./steps.ts";
+import { isWholeNumber, truncateToInt64 } from "./whole-number.ts";
 
 /** The maximum number of sort fields, which is the same as for an index. */
 const FIELDS_MAX = 32;
 
 interface Part {
   readonly field: SortField;
-  readonly meta: Meta | undefined;
+  readonly meta: MetadataGetter | undefined;
 }
 
 export function compileSort(spec: BsonDocument, context: MetaContext): SortOrder {
   if (spec.size > FIELDS_MAX) throw mqlError(13103, "too many compound keys");
   const parts = [...spec].map(([name, value]) => parsePart(name, value, { spec, context }));
-  const compare = inOrder(parts, context);
+  const compare = keyComparator(parts, context);
   const own = parts.filter(({ meta }) => meta === undefined);
   const paths = own.map(({ field }) => field.path);
   const reader: SortKeyReader = {
-    paths: paths.map(sortPath),
-    keep: context.collation === undefined ? keepKey : keepValue,
-    keepLarge: context.collation === undefined ? keepLargeKey : readInSteps,
-    compare: inOrder(own, context),
+    paths: paths.map(parseSortPath),
+    keep: context.collation === undefined ? toOrderedKeyPart : toDecodedKeyPart,
+    keepLarge: context.collation === undefined ? toOrderedKeyPartInSteps : readInSteps,
+    compare: keyComparator(own, context),
   };
   const readFields = fieldReader(reader);
   const tops = own.length < parts.length ? undefined : new Set(paths.map(topOf));
   const withMeta = (values: readonly unknown[], document: MqlDocument): BsonArray => {
     if (tops !== undefined) return values as BsonArray;
-    const bytes = bytesOf(document);
+    const bytes = toEncoded(document);
     let next = 0;
     return parts.map(({ meta }) => (meta?.(bytes) ?? values[next++]) as BsonValue);
   };
-  function* largeKey(document: MqlDocument): Working<BsonArray> {
-    return (yield* firstKeyInSteps(yield* encodeInSteps(document), reader)) as BsonArray;
+  function* largeKey(document: MqlDocument): Pausable<BsonArray> {
+    return (yield* readSortKeyInSteps(yield* encodeInSteps(document), reader)) as BsonArray;
   }
   return {
     fields: parts.map(({ field }) => field),
     keyOf: (document) => {
       const needed = tops === undefined ? document : withOnly(tops, document);
-      const bytes = bytesIfSmall(needed);
-      const isSmall = bytes !== undefined && bytes.length <= LARGE_BYTES;
+      const bytes = encodeIfSmall(needed);
+      const isSmall = bytes !== undefined && bytes.length <= LARGE_VALUE_BYTES;
       // Computing a $meta distance can be interrupted, so it must happen outside of the generator.
-      const values = isSmall ? readFields(bytes) : interruptible(largeKey(needed));
+      const values = isSmall ? readFields(bytes) : runInterruptibly(largeKey(needed));
       return withMeta(values, bytes ?? needed);
     },
     compare,
@@ -110,7 +110,7 @@ function topOf(path: string): string {
 type Compare = (a: unknown, b: unknown) => number;
 
 /** Returns a function that compares sort keys field by field. */
-function inOrder(parts: readonly Part[], context: MetaContext): SortKeyReader["compare"] {
+function keyComparator(parts: readonly Part[], context: MetaContext): SortKeyReader["compare"] {
   const orders = parts.map((part) => partOrder(part, context));
   return (a, b) => {
     for (let at = 0; at < orders.length; at++) {
@@ -140,30 +140,30 @@ function fieldReader(reader: SortKeyReader): (document: Buffer) => readonly unkn
   return (bytes) => {
     const key: unknown[] = [];
     for (const path of paths) {
-      const value = plainKey(bytes, path, keep);
-      if (value === undefined) return firstKey(bytes, reader);
+      const value = readTopLevelKeyPart(bytes, path, keep);
+      if (value === undefined) return readSortKey(bytes, reader);
       key.push(value);
     }
     return key;
   };
 }
 
-interface PartPlace {
+interface SortPartContext {
   readonly spec: BsonDocument;
   readonly context: MetaContext;
 }
 
-function parsePart(name: string, value: BsonValue, { spec, context }: PartPlace): Part {
+function parsePart(name: string, value: BsonValue, { spec, context }: SortPartContext): Part {
   if (name === "$natural") return naturalPart(value, spec);
   if (isDocument(value)) return metaPart(value, context);
   if (!isNumeric(value)) {
     throw mqlError(15974, `Illegal key in $sort specification: ${showField(name, value)}`);
   }
-  const direction = isWhole(value) ? wholeNumber(value) : undefined;
+  const direction = isWholeNumber(value) ? truncateToInt64(value) : undefined;
   if (direction !== 1n && direction !== -1n) {
     throw mqlError(15975, "$sort key ordering must be 1 (for ascending) or -1 (for descending)");
   }
-  fieldPath(name);
+  parseFieldPath(name);
   return { field: { path: name, isDescending: direction < 0n }, meta: undefined };
 }
 
@@ -173,7 +173,7 @@ function naturalPart(value: BsonValue, spec: BsonDocument): Part {
     const shown = showValue(spec);
     throw mqlError("BadValue", `Cannot include '$natural' in compound sort: ${shown}`);
   }
-  const direction = isWhole(value) ? wholeNumber(value) : undefined;
+  const direction = isWholeNumber(value) ? truncateToInt64(value) : undefined;
   if (direction !== 1n && direction !== -1n) {
     throw mqlError("BadValue", "$natural sort cannot be set to a value other than -1 or 1.");
   }
@@ -198,5 +198,5 @@ function metaPart(argument: BsonDocument, context: MetaContext): Part {
   }
   if (!isMetaName(name)) throw mqlError(31138, `Illegal $meta sort: ${showField("$meta", name)}`);
   const field = { path: `$meta.${String(name)}`, isDescending: name !== "geoNearDistance" };
-  return { field, meta: metaOf(name, context) };
+  return { field, meta: metadataGetter(name, context) };
 }

@@ -13,7 +13,9 @@ const defaults: readonly (readonly [string, BsonValue])[] = [
   ["version", "57.1"],
 ];
 
-export function fullCollation(collation: BsonDocument | undefined): BsonDocument | undefined {
+export function withCollationDefaults(
+  collation: BsonDocument | undefined,
+): BsonDocument | undefined {
   const locale = collation?.get("locale");
   // The locale "simple" is the same as having no collation.
   if (collation === undefined || locale === undefined || locale === "simple") return undefined;

@@ -10,7 +10,7 @@ import { encodeDocument } from "../bson/write.ts";
 import { compareInSteps } from "./compare-large.ts";
 import { distinctEntries } from "./distinct-entries.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
-import { completed, TURN_WORK } from "./pauses.ts";
+import { runOrAbandon, WORK_PER_SLICE } from "./pauses.ts";
 import { valuesAt } from "./values-at.ts";
 
 const numbers = Array.from({ length: LENGTH }, (_, at) => at);
@@ -25,8 +25,8 @@ test("compareInSteps() pauses in a common prefix, and finds the difference after
   const values = ends.map((end) => bson({ numbers, ...end }));
   for (const [at, a] of values.entries()) {
     for (const [other, b] of values.entries()) {
-      paused(compareInSteps(a, b), "compareInSteps", 2 * TURN_WORK);
-      assert.equal(Math.sign(completed(compareInSteps(a, b))), Math.sign(at - other));
+      paused(compareInSteps(a, b), "compareInSteps", 2 * WORK_PER_SLICE);
+      assert.equal(Math.sign(runOrAbandon(compareInSteps(a, b))), Math.sign(at - other));
     }
   }
 });

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../test/support/documents-fixture.ts";
 import { encodeDocument } from "../bson/write.ts";
-import { bytesIfSmall, encodeInSteps, valuesInSteps } from "./large-values.ts";
-import type { Working } from "./steps.ts";
+import { encodeIfSmall, encodeInSteps, decodeInSteps } from "./large-values.ts";
+import type { Pausable } from "./steps.ts";
 
-function run<T>(steps: Working<T>): { readonly value: T; readonly pauses: number } {
+function run<T>(steps: Pausable<T>): { readonly value: T; readonly pauses: number } {
   for (let pauses = 0; ; pauses++) {
     const { done, value } = steps.next();
     if (done === true) return { value, pauses };
@@ -15,10 +15,10 @@ function run<T>(steps: Working<T>): { readonly value: T; readonly pauses: number
 test("a large document is encoded and decoded with pauses", () => {
   const rows = Array.from({ length: 30_000 }, (_, at) => ({ at, text: "x" }));
   const document = documentOf({ first: 1, inner: { rows, empty: [] }, last: [rows] });
-  assert.equal(bytesIfSmall(document), undefined);
+  assert.equal(encodeIfSmall(document), undefined);
   const encoded = run(encodeInSteps(document));
   assert.ok(encoded.value.equals(encodeDocument(document)));
-  const decoded = run(valuesInSteps(encoded.value));
+  const decoded = run(decodeInSteps(encoded.value));
   assert.ok(encodeDocument(decoded.value).equals(encoded.value));
   assert.ok(Math.min(encoded.pauses, decoded.pauses) > 10);
 });

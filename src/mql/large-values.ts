@@ -8,14 +8,14 @@ import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
 import { BsonWriter } from "../bson/write.ts";
-import { bytesOf, hasValues, valuesOf } from "./mql-document.ts";
+import { toEncoded, isDecoded, toDecoded } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
-import { eachIndex, finished, inFrame, isTurnDue } from "./pauses.ts";
-import type { Working } from "./steps.ts";
+import { interruptibleLoop, finishInterruptibly, withResumeFrame, shouldPause } from "./pauses.ts";
+import type { Pausable } from "./steps.ts";
 
 /** BSON up to this size is decoded without pausing. */
-export const LARGE_BYTES = 64 * 1024;
+export const LARGE_VALUE_BYTES = 64 * 1024;
 /** A value with up to this many nested values is encoded without pausing. */
 const LARGE_PARTS = 8_192;
 /** A string counts as one more value for every 32 characters. */
@@ -28,7 +28,7 @@ const SHORT_LENGTH = 16;
  */
 const ENCODED_BYTES_MAX = 512 * 1024 * 1024;
 
-export function* readInSteps(raw: RawValue): Working<BsonValue> {
+export function* readInSteps(raw: RawValue): Pausable<BsonValue> {
   if (!isLargeRaw(raw)) return readValue(raw);
   const elements = new ElementCursor(raw.bytes, raw.at);
   const array: BsonValue[] = [];
@@ -37,18 +37,18 @@ export function* readInSteps(raw: RawValue): Working<BsonValue> {
     const value = isLargeRaw(elements) ? yield* readInSteps(elements) : readValue(elements);
     if (raw.type === bsonTypes.array) array.push(value);
     else document.set(elements.name, value);
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
   return raw.type === bsonTypes.array ? array : document;
 }
 
 export function isLargeRaw({ type, at, end }: RawValue): boolean {
-  return end - at > LARGE_BYTES && (type === bsonTypes.array || type === bsonTypes.document);
+  return end - at > LARGE_VALUE_BYTES && (type === bsonTypes.array || type === bsonTypes.document);
 }
 
 /** Works like readValue(), but can be interrupted; see pauses.ts. */
-export function readLarge(raw: RawValue): BsonValue {
-  return isLargeRaw(raw) ? interruptible(readInSteps(raw)) : readValue(raw);
+export function readValueInterruptibly(raw: RawValue): BsonValue {
+  return isLargeRaw(raw) ? runInterruptibly(readInSteps(raw)) : readValue(raw);
 }
 
 /**
@@ -56,12 +56,12 @@ export function readLarge(raw: RawValue): BsonValue {
  * continues the generator of the first call. Generators must use `yield*` instead, because an
  * interruption would terminate them.
  */
-export function interruptible<T extends BsonValue>(steps: Working<T>): T {
-  return inFrame(() => finished(steps))(undefined) as T;
+export function runInterruptibly<T extends BsonValue>(steps: Pausable<T>): T {
+  return withResumeFrame(() => finishInterruptibly(steps))(undefined) as T;
 }
 
 /** Maps the elements with `change` and drops undefined results. The loop can be interrupted. */
-export function changedElements(
+export function mapElementsInterruptibly(
   array: BsonArray,
   change: (element: BsonValue) => BsonValue | undefined,
 ): BsonArray {
@@ -71,32 +71,34 @@ export function changedElements(
     if (result !== undefined) results.push(result);
   };
   if (array.length > SHORT_LENGTH) {
-    return inFrame(() => eachIndex(array.length, visit, () => results))(undefined) as BsonArray;
+    return withResumeFrame(() => interruptibleLoop(array.length, visit, () => results))(
+      undefined,
+    ) as BsonArray;
   }
   countWork(array.length);
   for (let at = 0; at < array.length; at++) visit(at);
   return results;
 }
 
-/** Works like valuesOf(), but pauses in a large document. */
-export function* valuesInSteps(document: MqlDocument): Working<BsonDocument> {
-  if (hasValues(document) || document.length <= LARGE_BYTES) return valuesOf(document);
+/** Works like toDecoded(), but pauses in a large document. */
+export function* decodeInSteps(document: MqlDocument): Pausable<BsonDocument> {
+  if (isDecoded(document) || document.length <= LARGE_VALUE_BYTES) return toDecoded(document);
   const raw = { bytes: document, type: bsonTypes.document, at: 0, end: document.length };
   return (yield* readInSteps(raw)) as BsonDocument;
 }
 
-/** Works like valuesOf(), but can be interrupted; see pauses.ts. */
-export function interruptibleValues(document: MqlDocument): BsonDocument {
-  const isSmall = hasValues(document) || document.length <= LARGE_BYTES;
-  return isSmall ? valuesOf(document) : interruptible(valuesInSteps(document));
+/** Works like toDecoded(), but can be interrupted; see pauses.ts. */
+export function decodeInterruptibly(document: MqlDocument): BsonDocument {
+  const isSmall = isDecoded(document) || document.length <= LARGE_VALUE_BYTES;
+  return isSmall ? toDecoded(document) : runInterruptibly(decodeInSteps(document));
 }
 
 /**
- * Works like bytesOf(), but returns undefined if the document is large enough to need
+ * Works like toEncoded(), but returns undefined if the document is large enough to need
  * encodeInSteps().
  */
-export function bytesIfSmall(document: MqlDocument): Buffer | undefined {
-  return hasValues(document) && isLargeValue(document) ? undefined : bytesOf(document);
+export function encodeIfSmall(document: MqlDocument): Buffer | undefined {
+  return isDecoded(document) && isLargeValue(document) ? undefined : toEncoded(document);
 }
 
 /**
@@ -129,14 +131,14 @@ function partsLeft(value: BsonValue, count: number): number {
   return left;
 }
 
-export function* encodeInSteps(document: MqlDocument): Working<Buffer> {
-  if (!hasValues(document)) return document;
+export function* encodeInSteps(document: MqlDocument): Pausable<Buffer> {
+  if (!isDecoded(document)) return document;
   const writer = new BsonWriter();
   yield* writeParts(writer, document);
   return writer.finish();
 }
 
-function* writeParts(writer: BsonWriter, parent: BsonArray | BsonDocument): Working<void> {
+function* writeParts(writer: BsonWriter, parent: BsonArray | BsonDocument): Pausable<void> {
   for (const [name, value] of parent.entries()) {
     if (isLargeValue(value)) {
       if (isArray(value)) writer.beginArray(String(name));
@@ -149,6 +151,6 @@ function* writeParts(writer: BsonWriter, parent: BsonArray | BsonDocument): Work
       const text = `Document in a pipeline is larger than ${ENCODED_BYTES_MAX} bytes`;
       throw mqlError("BSONObjectTooLarge", text, { kind: "TOO_LARGE" });
     }
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
 }

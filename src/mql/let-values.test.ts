@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../bson/extended-json.ts";
-import { letValues } from "./let-values.ts";
+import { evaluateLetVariables } from "./let-values.ts";
 
 const context = { now: 0 };
 
-test("letValues() evaluates expressions, each with the variables before it", () => {
+test("evaluateLetVariables() evaluates expressions, each with the variables before it", () => {
   const spec = parseExtendedDocument(`{"a": {"$literal": "$x"}, "b": {"$add": [1, 2]},
     "c": {"$multiply": ["$$b", 2]}, "d": "$$REMOVE"}`);
   const expected = new Map<string, unknown>([
@@ -14,13 +14,16 @@ test("letValues() evaluates expressions, each with the variables before it", () 
     ["c", 6],
     ["d", undefined],
   ]);
-  assert.deepEqual(letValues(spec, context), expected);
+  assert.deepEqual(evaluateLetVariables(spec, context), expected);
 });
 
-test("letValues() rejects field references and invalid variable names", () => {
+test("evaluateLetVariables() rejects field references and invalid variable names", () => {
   for (const spec of ['{"a": "$b"}', '{"a": "$$ROOT"}', '{"a": {"$add": ["$b", 1]}}']) {
-    assert.throws(() => letValues(parseExtendedDocument(spec), context), /tried to access a field/);
+    assert.throws(
+      () => evaluateLetVariables(parseExtendedDocument(spec), context),
+      /tried to access a field/,
+    );
   }
   const wrong = parseExtendedDocument('{"A": 1}');
-  assert.throws(() => letValues(wrong, context), /'A' starts with an invalid character/);
+  assert.throws(() => evaluateLetVariables(wrong, context), /'A' starts with an invalid character/);
 });

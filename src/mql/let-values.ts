@@ -8,7 +8,7 @@ import type { QueryContext } from "./query-context.ts";
 const noDocument: BsonDocument = new Map();
 
 /** Evaluates the variables in order, so each can refer to the earlier ones. */
-export function letValues(
+export function evaluateLetVariables(
   spec: BsonDocument,
   context: QueryContext,
 ): ReadonlyMap<string, BsonValue | undefined> {

@@ -3,13 +3,13 @@
  */
 import { Double, isNumeric, typeName } from "../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
-import { compareAndFold } from "./collation-equality.ts";
+import { createCompareAndFold } from "./collation-equality.ts";
 import { collationLevels } from "./collation-order.ts";
 import type { CollationOptions } from "./collation-order.ts";
 import type { Collation } from "./collation.ts";
-import { invalidChoice, mqlError } from "./mql-error.ts";
+import { invalidChoiceError, mqlError } from "./mql-error.ts";
 import { showValue } from "./show-value.ts";
-import { isWhole, wholeNumber } from "./whole-number.ts";
+import { isWholeNumber, truncateToInt64 } from "./whole-number.ts";
 
 /**
  * The ICU version that MongoDB reports. Clients compare it with the version in their own
@@ -20,8 +20,8 @@ const VERSION = "57.1";
 /**
  * The maximum number of cached collations. They are cached because their tables are slow to build.
  */
-const KEPT_MAX = 64;
-const kept = new Map<string, Collation>();
+const CACHED_MAX = 64;
+const collationCache = new Map<string, Collation>();
 
 /** Returns undefined for the "simple" locale, which compares strings by their bytes. */
 export function makeCollation(spec: BsonDocument): Collation | undefined {
@@ -37,11 +37,12 @@ export function makeCollation(spec: BsonDocument): Collation | undefined {
   }
   const options = allOptions(spec, tag);
   const name = JSON.stringify(options);
-  const known = kept.get(name);
+  const known = collationCache.get(name);
   if (known !== undefined) return known;
   const collation = collationOf(options, tag);
-  if (kept.size >= KEPT_MAX) kept.delete(kept.keys().next().value as string);
-  kept.set(name, collation);
+  if (collationCache.size >= CACHED_MAX)
+    collationCache.delete(collationCache.keys().next().value as string);
+  collationCache.set(name, collation);
   return collation;
 }
 
@@ -142,13 +143,13 @@ function choice<T extends string>(spec: BsonDocument, name: string, choices: rea
 
 function notValid(name: string, value: BsonValue): Error {
   const shown = typeof value === "string" ? value : showValue(value);
-  return invalidChoice(`collation.${name}`, shown);
+  return invalidChoiceError(`collation.${name}`, shown);
 }
 
 const STRENGTH = 3;
 
 function strengthOf(value: BsonValue = STRENGTH): number {
-  const strength = isWhole(value) ? Number(wholeNumber(value)) : 0;
+  const strength = isWholeNumber(value) ? Number(truncateToInt64(value)) : 0;
   if (strength >= 1 && strength <= 5) return strength;
   throw notValid("strength", value instanceof Double ? value.value : value);
 }
@@ -162,7 +163,7 @@ function collationOf(
   const levels = collationLevels(options, order);
   const { normalization, backwards, ...others } = options;
   return {
-    ...compareAndFold(levels, options.strength),
+    ...createCompareAndFold(levels, options.strength),
     options: new Map<string, BsonValue>([
       ...Object.entries(others),
       ["normalization", normalization],

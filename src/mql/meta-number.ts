@@ -13,7 +13,7 @@ export interface MetaContext extends QueryContext {
   readonly filter?: Filter | undefined;
 }
 
-export type Meta = (document: Buffer) => number;
+export type MetadataGetter = (document: Buffer) => number;
 
 const shownNames = {
   textScore: "text score",
@@ -27,13 +27,13 @@ export function isMetaName(name: BsonValue): name is MetaName {
   return typeof name === "string" && Object.hasOwn(shownNames, name);
 }
 
-export function metaOf(name: BsonValue, { filter, random }: MetaContext): Meta {
+export function metadataGetter(name: BsonValue, { filter, random }: MetaContext): MetadataGetter {
   if (!isMetaName(name)) {
     const shown = typeof name === "string" ? name : showValue(name);
     throw mqlError(17308, `Unsupported argument to $meta: ${shown}`);
   }
   const distance = filter?.distance;
-  const known: Readonly<Record<MetaName, Meta | undefined>> = {
+  const known: Readonly<Record<MetaName, MetadataGetter | undefined>> = {
     textScore: filter?.textScore,
     geoNearDistance: distance && ((document) => distance(document) ?? Number.POSITIVE_INFINITY),
     randVal: random,

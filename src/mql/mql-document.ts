@@ -6,21 +6,21 @@ import { encodeDocument } from "../bson/write.ts";
 export type MqlDocument = Buffer | BsonDocument;
 
 /** Returns whether a document is decoded rather than BSON. */
-export function hasValues(document: MqlDocument): document is BsonDocument {
+export function isDecoded(document: MqlDocument): document is BsonDocument {
   return !Buffer.isBuffer(document);
 }
 
 /** Returns the value of a top-level field. */
-export function fieldOf(document: MqlDocument, name: string): BsonValue | undefined {
-  if (hasValues(document)) return document.get(name);
+export function topLevelValue(document: MqlDocument, name: string): BsonValue | undefined {
+  if (isDecoded(document)) return document.get(name);
   const found = findElement(document, 0, Buffer.from(name, "utf8"));
   return found === undefined ? undefined : readValue(found);
 }
 
-export function bytesOf(document: MqlDocument): Buffer {
-  return hasValues(document) ? encodeDocument(document) : document;
+export function toEncoded(document: MqlDocument): Buffer {
+  return isDecoded(document) ? encodeDocument(document) : document;
 }
 
-export function valuesOf(document: MqlDocument): BsonDocument {
-  return hasValues(document) ? document : readDocument(document);
+export function toDecoded(document: MqlDocument): BsonDocument {
+  return isDecoded(document) ? document : readDocument(document);
 }

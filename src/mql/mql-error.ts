@@ -162,7 +162,7 @@ export function mongoCodeOf(error: unknown): number | undefined {
 }
 
 /** The error for a value that is not one of the choices of a field. */
-export function invalidChoice(field: string, value: string): CronosError {
+export function invalidChoiceError(field: string, value: string): CronosError {
   const text = `Enumeration value '${value}' for field '${field}' is not a valid value.`;
   return mqlError("BadValue", text);
 }

@@ -11,7 +11,7 @@ import { rounds } from "../../test/support/torture.ts";
 import { BsonRegex } from "../bson/types.ts";
 import { mongoCodeOf } from "./mql-error.ts";
 import { compilePattern } from "./pattern.ts";
-import { Subject } from "./regex/subject.ts";
+import { RegexSubject } from "./regex/subject.ts";
 
 test("a pattern finds what JavaScript finds", () => {
   const patterns = fc.oneof(commonPatterns(true), commonPatterns(false));
@@ -35,7 +35,7 @@ test("any pattern runs on any bytes, or is refused with a code", () => {
   const property = fc.property(patterns, fc.uint8Array(), fc.boolean(), (parts, bytes, isX) => {
     try {
       const pattern = compilePattern(new BsonRegex(parts.join(""), isX ? "x" : "i"));
-      const subject = () => new Subject(Buffer.from(bytes));
+      const subject = () => new RegexSubject(Buffer.from(bytes));
       assert.equal([...pattern.matchesIn(subject())].some(Boolean), pattern.occursIn(subject()));
     } catch (error) {
       if (mongoCodeOf(error) !== 51091) throw error;

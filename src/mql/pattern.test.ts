@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BsonRegex } from "../bson/types.ts";
 import { mongoCodeOf } from "./mql-error.ts";
-import { compilePattern, plainPattern } from "./pattern.ts";
+import { compilePattern, parseLiteralPattern } from "./pattern.ts";
 
 function matches(pattern: string, options: string, text: string): boolean {
   return compilePattern(new BsonRegex(pattern, options)).test(text);
@@ -76,8 +76,9 @@ test("compilePattern() reports unsupported syntax", () => {
   }
 });
 
-test("plainPattern() recognizes literal patterns", () => {
-  const plain = (pattern: string, options = "") => plainPattern(new BsonRegex(pattern, options));
+test("parseLiteralPattern() recognizes literal patterns", () => {
+  const plain = (pattern: string, options = "") =>
+    parseLiteralPattern(new BsonRegex(pattern, options));
   assert.deepEqual(plain("^a\\.b"), { text: "a.b", isAtStart: true, isAtEnd: false });
   assert.deepEqual(plain("ab$"), { text: "ab", isAtStart: false, isAtEnd: true });
   assert.deepEqual(plain("^ab.*"), { text: "ab", isAtStart: true, isAtEnd: false });

@@ -7,18 +7,18 @@ import { isCronosError } from "../base/errors.ts";
 import { countWorkForBytes, countWork } from "../base/work-meter.ts";
 import type { BsonRegex } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
-import { completed, finished, inFrame, isResumed } from "./pauses.ts";
-import { isRegular, requiredText, withoutGroups } from "./regex/analyze.ts";
+import { runOrAbandon, finishInterruptibly, withResumeFrame, isResumed } from "./pauses.ts";
+import { isRegular, requiredLiteral, withoutGroups } from "./regex/analyze.ts";
 import { Backtracker } from "./regex/backtracker.ts";
 import { Dfa } from "./regex/dfa.ts";
 import { findLinearly } from "./regex/find-linearly.ts";
 import { parsePattern } from "./regex/parse-pattern.ts";
 import { compileProgram } from "./regex/program.ts";
 import type { Program } from "./regex/program.ts";
-import { Subject } from "./regex/subject.ts";
-import { invalidPattern } from "./regex/syntax.ts";
+import { RegexSubject } from "./regex/subject.ts";
+import { invalidPatternError } from "./regex/syntax.ts";
 import type { ParsedPattern } from "./regex/syntax.ts";
-import type { Steps, Working } from "./steps.ts";
+import type { Steps, Pausable } from "./steps.ts";
 
 /** The cost, in work units, of compiling a pattern and building the first states of its DFA. */
 const COMPILE_WORK = 8_000;
@@ -46,14 +46,14 @@ const REQUIRED_BYTES_MAX = 16;
  * The limits of the pattern cache. Queries repeat their patterns, so small patterns are cached with
  * their DFA states.
  */
-const KNOWN_MAX = 32;
-const KNOWN_SIZE_MAX = 1000;
-const known = new Map<string, Pattern>();
+const CACHED_MAX = 32;
+const CACHED_SIZE_MAX = 1000;
+const patternCache = new Map<string, CompiledRegex>();
 
 /** Throws an mqlError for a pattern that is not valid or not supported. */
-export function compilePattern({ pattern, options }: BsonRegex): Pattern {
+export function compilePattern({ pattern, options }: BsonRegex): CompiledRegex {
   if (pattern.length > PATTERN_LENGTH_MAX) {
-    throw invalidPattern(`pattern is longer than ${PATTERN_LENGTH_MAX} characters`);
+    throw invalidPatternError(`pattern is longer than ${PATTERN_LENGTH_MAX} characters`);
   }
   const details = { operator: "$regex" };
   if (pattern.includes("\0")) {
@@ -65,18 +65,18 @@ export function compilePattern({ pattern, options }: BsonRegex): Pattern {
     throw mqlError(51108, `invalid flag in regex options: ${wrong}`, { details });
   }
   const key = `${options}/${pattern}`;
-  if (known.get(key) === undefined) countWork(COMPILE_WORK + pattern.length * 16);
-  const compiled = known.get(key) ?? new Pattern(parsePattern(pattern, options));
-  if (known.size >= KNOWN_MAX && !known.has(key)) known.clear();
-  if (key.length + compiled.size <= KNOWN_SIZE_MAX) known.set(key, compiled);
+  if (patternCache.get(key) === undefined) countWork(COMPILE_WORK + pattern.length * 16);
+  const compiled = patternCache.get(key) ?? new CompiledRegex(parsePattern(pattern, options));
+  if (patternCache.size >= CACHED_MAX && !patternCache.has(key)) patternCache.clear();
+  if (key.length + compiled.size <= CACHED_SIZE_MAX) patternCache.set(key, compiled);
   return compiled;
 }
 
 /** The positions of the whole match and of each group: start, end; -1 for a group that is unset. */
-export type Bounds = readonly number[];
+export type MatchOffsets = readonly number[];
 
 /** A compiled regular expression. Searches throw an mqlError if they exceed the step limit. */
-export class Pattern {
+export class CompiledRegex {
   readonly groupCount: number;
   /** The approximate number of instructions, with repetitions unrolled. */
   readonly size: number;
@@ -87,30 +87,30 @@ export class Pattern {
 
   constructor(parsed: ParsedPattern) {
     const program = compileProgram(parsed, "backtracking");
-    if (program === undefined) throw invalidPattern("regular expression is too large");
+    if (program === undefined) throw invalidPatternError("regular expression is too large");
     this.groupCount = parsed.groupCount;
     this.size = 0;
     for (const { min, max } of program.code) this.size += 1 + (max === Infinity ? min : max);
     this.#parsed = parsed;
     this.#program = program;
-    this.#required = Buffer.from(requiredText(parsed.root)).subarray(0, REQUIRED_BYTES_MAX);
+    this.#required = Buffer.from(requiredLiteral(parsed.root)).subarray(0, REQUIRED_BYTES_MAX);
   }
 
   test(text: string): boolean {
-    return this.occursIn(new Subject(Buffer.from(text, "utf8")));
+    return this.occursIn(new RegexSubject(Buffer.from(text, "utf8")));
   }
 
   /**
    * Returns whether the pattern matches. Inside a filter, it can be interrupted like an operator;
    * see pauses.ts.
    */
-  occursIn(subject: Subject): boolean {
-    if (!isResumed()) return completed(this.search(subject));
-    return inFrame(() => finished(this.search(subject)))(undefined) === true;
+  occursIn(subject: RegexSubject): boolean {
+    if (!isResumed()) return runOrAbandon(this.search(subject));
+    return withResumeFrame(() => finishInterruptibly(this.search(subject)))(undefined) === true;
   }
 
   /** Returns whether the pattern matches anywhere in the subject, with pauses. */
-  *search(subject: Subject): Working<boolean> {
+  *search(subject: RegexSubject): Pausable<boolean> {
     const tester = (this.#tester ??= this.#makeTester());
     const isShort = tester instanceof Dfa && subject.end - subject.start < SHORT_TEXT_BYTES;
     if (!isShort && !this.#mayOccur(subject)) return false;
@@ -123,7 +123,7 @@ export class Pattern {
   }
 
   /** Yields all non-overlapping matches. Each result is valid only until the next is requested. */
-  *matchesIn(subject: Subject): Steps<Bounds> {
+  *matchesIn(subject: RegexSubject): Steps<MatchOffsets> {
     const { start, end } = subject;
     const parsed = this.#parsed;
     if (!this.#mayOccur(subject)) return;
@@ -131,7 +131,7 @@ export class Pattern {
     if (isLong && isRegular(parsed.root) && !(yield* this.search(subject))) return;
     const backtracker = new Backtracker(this.#program, subject);
     let automaton: Program | undefined;
-    function* find(from: number): Working<Bounds | undefined> {
+    function* find(from: number): Pausable<MatchOffsets | undefined> {
       try {
         if (automaton === undefined) return yield* backtracker.find(from);
       } catch (error) {
@@ -153,7 +153,7 @@ export class Pattern {
     }
   }
 
-  #mayOccur({ bytes, start, end }: Subject): boolean {
+  #mayOccur({ bytes, start, end }: RegexSubject): boolean {
     countWorkForBytes(end - start);
     return this.#required.length === 0 || bytes.subarray(start, end).includes(this.#required);
   }
@@ -168,7 +168,7 @@ export class Pattern {
 }
 
 /** A pattern that is a literal string, optionally anchored at the start or the end. */
-export interface PlainPattern {
+export interface LiteralPattern {
   readonly text: string;
   readonly isAtStart: boolean;
   readonly isAtEnd: boolean;
@@ -177,7 +177,7 @@ export interface PlainPattern {
 const plain = /^(\^?)((?:[^\\.[\](){}*+?|^$]|\\[^\p{L}\p{N}])*)(?:\.\*)?(\$?)$/u;
 
 /** Returns undefined if the pattern is not a literal string. */
-export function plainPattern({ pattern, options }: BsonRegex): PlainPattern | undefined {
+export function parseLiteralPattern({ pattern, options }: BsonRegex): LiteralPattern | undefined {
   if (!/^[su]*$/.test(options)) return undefined;
   const match = plain.exec(pattern);
   if (match === null || pattern.endsWith(".*$")) return undefined;

@@ -8,14 +8,14 @@ import { workMeter } from "../base/work-meter.ts";
 import type { BsonArray, BsonDocument } from "../bson/types.ts";
 import { encodeDocument } from "../bson/write.ts";
 import { makeCollation } from "./make-collation.ts";
-import { bytesOf } from "./mql-document.ts";
-import { ATTEMPT_WORK, withPauses } from "./pauses.ts";
+import { toEncoded } from "./mql-document.ts";
+import { ATTEMPT_WORK_MAX, withPauses } from "./pauses.ts";
 import { compilePipeline } from "./pipeline/compile-pipeline.ts";
 import { InnerPipeline } from "./pipeline/inner-pipeline.ts";
 import type { QueryContext } from "./query-context.ts";
 
 /** This is about 12 ms of work, enough for an abandoned attempt and the work before it. */
-const WORK_MAX = 4 * ATTEMPT_WORK;
+const WORK_MAX = 4 * ATTEMPT_WORK_MAX;
 const LENGTH = 6_000;
 
 const documents = Array.from({ length: 2 }, (_, id) => {
@@ -147,7 +147,7 @@ function run(stages: readonly unknown[], context: QueryContext, onPause = () => 
     const pipeline = new InnerPipeline(compiled, context);
     for (const step of pipeline.runOn(documents, sources)) {
       if (step === undefined) pause();
-      else results.push(bytesOf(step));
+      else results.push(toEncoded(step));
     }
   } catch (error) {
     assert.ok(isCronosError(error), error as Error);
@@ -197,6 +197,6 @@ test("only a few $rand and collation calls run between two pauses", () => {
   for (const a of expressions) {
     const stages = [{ $limit: 1 }, { $project: { a } }];
     assert.equal(withPauses(undefined, () => run(stages, context, onPause)).results.length, 1);
-    assert.ok(most <= ATTEMPT_WORK, `${most} calls in ${Object.keys(a)}`);
+    assert.ok(most <= ATTEMPT_WORK_MAX, `${most} calls in ${Object.keys(a)}`);
   }
 });

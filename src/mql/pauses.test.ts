@@ -3,14 +3,17 @@ import { test } from "node:test";
 import { bson } from "../../test/support/documents-fixture.ts";
 import { workMeter } from "../base/work-meter.ts";
 import { compileExpression } from "./expression/compile-expression.ts";
-import type { Value } from "./expression/scope.ts";
-import { pausing, withPauses } from "./pauses.ts";
-import type { SharedMemory } from "./query-context.ts";
+import type { MaybeValue } from "./expression/scope.ts";
+import { computeWithPauses, withPauses } from "./pauses.ts";
+import type { SharedMemoryBudget } from "./query-context.ts";
 
-function paused(expression: unknown, memory?: SharedMemory): { value: Value; work: number } {
+function paused(
+  expression: unknown,
+  memory?: SharedMemoryBudget,
+): { value: MaybeValue; work: number } {
   const { evaluate } = compileExpression(bson(expression), { now: 0 });
   const start = workMeter.done;
-  const steps = pausing((document) => evaluate(document), new Map());
+  const steps = computeWithPauses((document) => evaluate(document), new Map());
   for (;;) {
     const { done, value } = withPauses(memory, () => steps.next());
     if (done === true) return { value, work: workMeter.done - start };

@@ -2,13 +2,13 @@
  * Lets ordinary functions that evaluate expressions, such as filters and projections, pause so that
  * they do not block the event loop. Progress is measured in the work units of `workMeter`.
  *
- * attempt() calls the function directly, which is enough for nearly all documents. If the call does
- * too much work, it is abandoned, and resumed() calls the function again as often as needed. Each
- * of these calls is interrupted by an exception after a slice of work, and the next call continues
- * from that point. To make this possible, every operator in progress has a frame with the results
- * of its finished operands and, for a loop, its position. The function must therefore evaluate its
- * expressions in the same order each time, and must have no side effects until the last expression
- * has returned.
+ * tryWithoutPausing() calls the function directly, which is enough for nearly all documents. If the
+ * call does too much work, it is abandoned, and computeInSlices() calls the function again as often
+ * as needed. Each of these calls is interrupted by an exception after a slice of work, and the next
+ * call continues from that point. To make this possible, every operator in progress has a frame
+ * with the results of its finished operands and, for a loop, its position. The function must
+ * therefore evaluate its expressions in the same order each time, and must have no side effects
+ * until the last expression has returned.
  *
  * The state is global to this module and is only set during a synchronous call. Outside of
  * withPauses(), nothing is interrupted, and the limit in expression/work.ts applies instead.
@@ -16,17 +16,17 @@
 import { workMeter } from "../base/work-meter.ts";
 import type { BsonValue } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
-import type { SharedMemory } from "./query-context.ts";
-import { SharedPart } from "./shared-part.ts";
-import type { Working } from "./steps.ts";
-import { estimatedBytes } from "./value-memory.ts";
+import type { SharedMemoryBudget } from "./query-context.ts";
+import { MemoryReservation } from "./shared-part.ts";
+import type { Pausable } from "./steps.ts";
+import { estimateValueMemory } from "./value-memory.ts";
 
 type Value = BsonValue | undefined;
 
 /** The number of work units between two pauses, which take about a millisecond. */
-export const TURN_WORK = 16_384;
-/** The number of work units after which attempt() abandons a call. */
-export const ATTEMPT_WORK = 4 * TURN_WORK;
+export const WORK_PER_SLICE = 16_384;
+/** The number of work units after which tryWithoutPausing() abandons a call. */
+export const ATTEMPT_WORK_MAX = 4 * WORK_PER_SLICE;
 /**
  * The memory limit for the intermediate values of one call. It applies even if queries have no
  * memory limit.
@@ -74,8 +74,8 @@ class Frame {
 
 interface State {
   mayPause: boolean;
-  memory: SharedMemory | undefined;
-  /** The current frame. It is only set inside resumed(). */
+  memory: SharedMemoryBudget | undefined;
+  /** The current frame. It is only set inside computeInSlices(). */
   frame: Frame | undefined;
   /** The work meter reading at which the call is interrupted. */
   stopAt: number;
@@ -102,14 +102,14 @@ const state: State = {
  */
 const interruption = new Error("Evaluation was interrupted for a pause");
 
-/** The value that attempt() returns if it abandoned the call. */
+/** The value that tryWithoutPausing() returns if it abandoned the call. */
 export const unfinished: unique symbol = Symbol("unfinished");
 
 /**
  * Enables interruptions during `run`, which must consume generators and really pause when they
  * yield. Large intermediate values are charged to `memory`.
  */
-export function withPauses<T>(memory: SharedMemory | undefined, run: () => T): T {
+export function withPauses<T>(memory: SharedMemoryBudget | undefined, run: () => T): T {
   const { mayPause, memory: outer } = state;
   state.mayPause = true;
   state.memory = memory;
@@ -122,13 +122,13 @@ export function withPauses<T>(memory: SharedMemory | undefined, run: () => T): T
 }
 
 /** Returns true once per slice of work. The caller must then yield a pause. */
-export function isTurnDue(): boolean {
+export function shouldPause(): boolean {
   workMeter.done++;
   // Inside an interruptible call, the yield does not reach the query's consumer, so the pause must
   // remain due.
   if (state.stopAt !== NEVER) return workMeter.done > state.stopAt;
   if (workMeter.done < state.turnAt) return false;
-  state.turnAt = workMeter.done + TURN_WORK;
+  state.turnAt = workMeter.done + WORK_PER_SLICE;
   return true;
 }
 
@@ -137,19 +137,22 @@ export function isInterruptible(): boolean {
   return state.stopAt !== NEVER || state.frame !== undefined;
 }
 
-/** Returns whether the call runs inside resumed(), where operators must use inFrame(). */
+/**
+ * Returns whether the call runs inside computeInSlices(), where operators must use
+ * withResumeFrame().
+ */
 export function isResumed(): boolean {
   return state.frame !== undefined;
 }
 
 /**
  * Calls `compute` with a work limit. Returns `unfinished` if the limit is exceeded, in which case
- * the caller must use resumed().
+ * the caller must use computeInSlices().
  */
-export function attempt<A, R>(
+export function tryWithoutPausing<A, R>(
   compute: (argument: A) => R,
   argument: A,
-  workMax = ATTEMPT_WORK,
+  workMax = ATTEMPT_WORK_MAX,
 ): R | typeof unfinished {
   if (!state.mayPause || isInterruptible()) return compute(argument);
   state.stopAt = workMeter.done + workMax;
@@ -166,9 +169,9 @@ export function attempt<A, R>(
 /**
  * Calls `compute` repeatedly, with a pause before each slice of work, until it returns a result.
  */
-export function* resumed<A, R>(compute: (argument: A) => R, argument: A): Working<R> {
+export function* computeInSlices<A, R>(compute: (argument: A) => R, argument: A): Pausable<R> {
   const root = new Frame();
-  const part = new SharedPart(state.memory);
+  const part = new MemoryReservation(state.memory);
   try {
     for (;;) {
       yield undefined;
@@ -191,11 +194,14 @@ export function* resumed<A, R>(compute: (argument: A) => R, argument: A): Workin
   }
 }
 
-/** Combines attempt() and resumed(), for callers that can afford a generator for each call. */
-export function* pausing<A, R>(compute: (argument: A) => R, argument: A): Working<R> {
-  if (isTurnDue()) yield undefined;
-  const result = attempt(compute, argument);
-  return result === unfinished ? yield* resumed(compute, argument) : result;
+/**
+ * Combines tryWithoutPausing() and computeInSlices(), for callers that can afford a generator for
+ * each call.
+ */
+export function* computeWithPauses<A, R>(compute: (argument: A) => R, argument: A): Pausable<R> {
+  if (shouldPause()) yield undefined;
+  const result = tryWithoutPausing(compute, argument);
+  return result === unfinished ? yield* computeInSlices(compute, argument) : result;
 }
 
 function heldBytes(root: Frame): number {
@@ -211,7 +217,7 @@ function heldBytes(root: Frame): number {
 /**
  * Runs unrelated code, such as compilation, outside the frames and work limit of the current call.
  */
-export function apart<T>(run: () => T, workMax = NEVER): T | typeof unfinished {
+export function runOutsideFrames<T>(run: () => T, workMax = NEVER): T | typeof unfinished {
   const { frame, stopAt } = state;
   state.frame = undefined;
   state.stopAt = workMeter.done + workMax;
@@ -227,21 +233,21 @@ export function apart<T>(run: () => T, workMax = NEVER): T | typeof unfinished {
 }
 
 /**
- * Abandons an attempt() that has exceeded its work limit. It has no effect in a resumed call, which
- * pauses between operators.
+ * Abandons an tryWithoutPausing() that has exceeded its work limit. It has no effect in a resumed
+ * call, which pauses between operators.
  */
-export function checkpoint(): void {
+export function interruptIfOverBudget(): void {
   if (workMeter.done > state.stopAt && state.frame === undefined) throw interruption;
 }
 
 /**
- * Runs a generator to completion. Inside attempt(), the call is abandoned if the generator takes
- * too long.
+ * Runs a generator to completion. Inside tryWithoutPausing(), the call is abandoned if the
+ * generator takes too long.
  */
-export function completed<T>(steps: Working<T>): T {
+export function runOrAbandon<T>(steps: Pausable<T>): T {
   for (;;) {
     const step = steps.next();
-    checkpoint();
+    interruptIfOverBudget();
     if (step.done === true) return step.value;
   }
 }
@@ -250,12 +256,13 @@ export function completed<T>(steps: Working<T>): T {
  * Returns a getter that computes a value on first use and then shares it among all calls. After an
  * interruption, the progress is kept in the getter instead of in a frame.
  */
-export function lazyInSteps<T extends object>(begin: () => Working<T>): () => T {
+export function lazyInSteps<T extends object>(begin: () => Pausable<T>): () => T {
   let value: T | undefined;
   // A getter created inside an interruptible call would be recreated after a pause and lose its
   // progress, so it must not pause.
-  if (isInterruptible()) return () => (value ??= apart(() => completed(begin())) as T);
-  let paused: Working<T> | undefined;
+  if (isInterruptible())
+    return () => (value ??= runOutsideFrames(() => runOrAbandon(begin())) as T);
+  let paused: Pausable<T> | undefined;
   const compute = (): T => {
     // If the generator throws, the next use starts it again and gets the same error.
     const steps = paused ?? begin();
@@ -277,14 +284,14 @@ export function lazyInSteps<T extends object>(begin: () => Working<T>): () => T 
  * Sets the end of the slice so that at least half of it is new work, however long the replay took.
  */
 function beginSlice(): void {
-  state.stopAt = workMeter.done + Math.max(TURN_WORK, workMeter.done - state.repeatsFrom);
+  state.stopAt = workMeter.done + Math.max(WORK_PER_SLICE, workMeter.done - state.repeatsFrom);
 }
 
 /**
  * Wraps an operator so that its result is saved across interruptions until the enclosing operator
  * has finished.
  */
-export function inFrame<D, V>(
+export function withResumeFrame<D, V>(
   evaluate: (document: D, variables?: V) => Value,
 ): (document: D, variables?: V) => Value {
   return (document, variables) => {
@@ -317,7 +324,7 @@ function enter(outer: Frame): Frame {
 function leave(outer: Frame, frame: Frame, value: Value): void {
   const work = workMeter.done - frame.beganAt;
   if (work > MEASURED_WORK) {
-    outer.resultBytes += Math.min(estimatedBytes(value), work * BYTES_PER_WORK);
+    outer.resultBytes += Math.min(estimateValueMemory(value), work * BYTES_PER_WORK);
   }
   frame.clearResults();
   frame.task = undefined;
@@ -330,7 +337,7 @@ function leave(outer: Frame, frame: Frame, value: Value): void {
 }
 
 /** Records that the current operator retains `bytes` more memory until it returns. */
-export function keepBytes(bytes: number): void {
+export function trackRetainedBytes(bytes: number): void {
   if (state.frame !== undefined) state.frame.keptBytes += bytes;
 }
 
@@ -349,7 +356,7 @@ function asTask(task: () => Value): Value {
  * returns `result()`. The operator must return this value directly. `visit` may evaluate operands,
  * but only before it has any side effects.
  */
-export function eachIndex(
+export function interruptibleLoop(
   length: number,
   visit: (at: number) => boolean | void,
   result: () => Value,
@@ -381,7 +388,7 @@ function eachIndexInFrame(
  * Runs a generator as the interruptible last step of an operator, which must return the result
  * directly. The generator must not evaluate operands.
  */
-export function finished(steps: Working<Value>): Value {
+export function finishInterruptibly(steps: Pausable<Value>): Value {
   return asTask(() => {
     for (;;) {
       const step = steps.next();

@@ -5,19 +5,19 @@ import { isArray, isDocument } from "../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
 import type { FieldPath } from "./pipeline/field-path.ts";
-import type { Slice } from "./projection-spec.ts";
+import type { SliceSpec } from "./projection-spec.ts";
 
 /** Transforms the value of a top-level field at the remaining path `rest`. */
-export type ChangeValue = (value: BsonValue, rest: FieldPath) => BsonValue;
+export type ValueTransform = (value: BsonValue, rest: FieldPath) => BsonValue;
 
 /** Returns a transformation that slices every array at the path. */
-export function sliced({ skip, limit }: Slice): ChangeValue {
+export function sliceTransform({ skip, limit }: SliceSpec): ValueTransform {
   const cut = (array: BsonArray): BsonArray => {
     if (skip === undefined) return limit < 0 ? array.slice(limit) : array.slice(0, limit);
     const start = skip < 0 ? Math.max(0, array.length + skip) : skip;
     return array.slice(start, start + limit);
   };
-  const change: ChangeValue = (value, rest) => {
+  const change: ValueTransform = (value, rest) => {
     if (isArray(value)) {
       return rest.length === 0 ? cut(value) : value.map((each) => change(each, rest));
     }
@@ -30,8 +30,8 @@ export function sliced({ skip, limit }: Slice): ChangeValue {
  * Returns a transformation that keeps only the element at `index`. An undefined index means that
  * the filter matched no element.
  */
-export function positioned(index: number | undefined): ChangeValue {
-  const change: ChangeValue = (value, rest) => {
+export function positionalTransform(index: number | undefined): ValueTransform {
+  const change: ValueTransform = (value, rest) => {
     if (isArray(value)) {
       if (index === undefined) {
         const text = "positional operator '.$' couldn't find a matching element in the array";
@@ -49,7 +49,7 @@ export function positioned(index: number | undefined): ChangeValue {
 function changeField(
   document: BsonDocument,
   [name = "", ...rest]: FieldPath,
-  change: ChangeValue,
+  change: ValueTransform,
 ): BsonDocument {
   const value = document.get(name);
   return value === undefined ? document : new Map(document).set(name, change(value, rest));

@@ -5,14 +5,14 @@
 import { isArray, isDocument, isNumeric, typeName } from "../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { toDouble } from "../bson/arithmetic.ts";
-import { isTrue } from "./filter/parse-conditions.ts";
+import { isTruthy } from "./filter/parse-conditions.ts";
 import { mqlError } from "./mql-error.ts";
-import { fieldPath } from "./pipeline/field-path.ts";
+import { parseFieldPath } from "./pipeline/field-path.ts";
 import type { FieldPath } from "./pipeline/field-path.ts";
 import { showField } from "./show-value.ts";
 
 /** The arguments of $slice. Negative numbers count from the end of the array. */
-export interface Slice {
+export interface SliceSpec {
   readonly skip: number | undefined;
   readonly limit: number;
 }
@@ -27,7 +27,7 @@ export type ProjectionPart =
       readonly noSlice?: string | undefined;
     }
   | { readonly kind: "meta"; readonly path: FieldPath; readonly name: BsonValue }
-  | { readonly kind: "slice"; readonly path: FieldPath; readonly slice: Slice }
+  | { readonly kind: "slice"; readonly path: FieldPath; readonly slice: SliceSpec }
   | { readonly kind: "element"; readonly path: FieldPath; readonly filter: BsonDocument }
   /** The positional operator, which keeps the matched element of the first array on the path. */
   | { readonly kind: "position"; readonly path: FieldPath };
@@ -58,10 +58,10 @@ class ProjectionParser {
       this.#addPosition(parent, name, value);
       return;
     }
-    const path = [...parent, ...fieldPath(name)];
+    const path = [...parent, ...parseFieldPath(name)];
     if (isDocument(value)) this.#addDocument(path, value);
     else if (typeof value === "boolean" || isNumeric(value)) {
-      this.#addFlag(path, name, isTrue(value));
+      this.#addFlag(path, name, isTruthy(value));
     } else {
       if (this.#type === "exclusion") {
         const shown = showField(name, value);
@@ -122,7 +122,7 @@ class ProjectionParser {
     if (typeof value !== "boolean" && !isNumeric(value)) {
       throw mqlError(31308, "positional projection cannot be used with a literal");
     }
-    if (!isTrue(value)) {
+    if (!isTruthy(value)) {
       throw mqlError(31395, "positional projection cannot be used with exclusion");
     }
     if (name.includes(".$.")) throw mqlError(31394, middleOfPath);
@@ -135,7 +135,7 @@ class ProjectionParser {
       throw mqlError(31253, `Cannot do inclusion on field ${name} in exclusion projection`);
     }
     this.#type = "inclusion";
-    this.#push({ kind: "position", path: [...parent, ...fieldPath(name.slice(0, -2))] });
+    this.#push({ kind: "position", path: [...parent, ...parseFieldPath(name.slice(0, -2))] });
   }
 
   /** Parses a document value, which is either an operator or a nested projection. */
@@ -193,7 +193,7 @@ function positionWithElement(code: number): Error {
  * Parses find's $slice. If the argument is invalid, returns the reason, and the caller tries the
  * $slice expression instead.
  */
-function parseSlice(argument: BsonValue): Slice | string {
+function parseSlice(argument: BsonValue): SliceSpec | string {
   if (isNumeric(argument)) return { skip: undefined, limit: wholePart(argument) };
   if (!isArray(argument)) {
     return "Location31273: $slice only supports numbers and [skip, limit] arrays";

@@ -17,7 +17,7 @@ export interface SpillFile {
 }
 
 /** Lets a query spill data that does not fit in memory to temporary files. */
-export interface Spilling {
+export interface SpillSettings {
   /** The memory that one sort or stage may use before it spills. */
   readonly afterBytes: number;
   /**
@@ -29,14 +29,14 @@ export interface Spilling {
 }
 
 /** The memory budget that all queries share. */
-export interface SharedMemory {
+export interface SharedMemoryBudget {
   /** The memory limit of one sort or stage. The default is MongoDB's 100 MB. */
   readonly stageBytesMax?: number | undefined;
   /**
    * The spill settings. They are absent if there is no disk, and "refused" if the client set
    * allowDiskUse to false.
    */
-  readonly spilling?: Spilling | "refused" | undefined;
+  readonly spilling?: SpillSettings | "refused" | undefined;
   /** Reserves memory. Throws if all queries together would exceed the budget. */
   hold(bytes: number): void;
   release(bytes: number): void;
@@ -86,7 +86,7 @@ export interface QueryContext {
    * The budget to which buffered documents are charged. If omitted, only the per-stage limit
    * applies.
    */
-  readonly memory?: SharedMemory | undefined;
+  readonly memory?: SharedMemoryBudget | undefined;
 }
 
 /**

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeDocument } from "../bson/write.ts";
 import { compileSort } from "./compile-sort.ts";
-import { fieldOf } from "./mql-document.ts";
+import { topLevelValue } from "./mql-document.ts";
 import { mongoCodeOf } from "./mql-error.ts";
 import { sortDocuments } from "./sort-documents.ts";
-import { resultsOf } from "./steps.ts";
+import { resultsWithoutPauses } from "./steps.ts";
 
 const order = compileSort(new Map([["a", 1]]), { now: 0 });
 
@@ -23,9 +23,9 @@ const ids = numbers.map((_, id) => id);
 const wanted = ids.sort((a, b) => (numbers[a] as number) - (numbers[b] as number) || a - b);
 
 test("sortDocuments() keeps the order of equal documents", () => {
-  const results = resultsOf(sortDocuments(documents, order, {}));
+  const results = resultsWithoutPauses(sortDocuments(documents, order, {}));
   assert.deepEqual(
-    Array.from(results, (each) => fieldOf(each, "id")),
+    Array.from(results, (each) => topLevelValue(each, "id")),
     wanted,
   );
 });
@@ -33,9 +33,9 @@ test("sortDocuments() keeps the order of equal documents", () => {
 test("with a count, sortDocuments() holds the first documents only", () => {
   for (const count of [0, 1, 2, 10, 3_000]) {
     const memory = { stageBytesMax: 500 * count, hold: () => {}, release: () => {} };
-    const results = resultsOf(sortDocuments(documents, order, { count, memory }));
+    const results = resultsWithoutPauses(sortDocuments(documents, order, { count, memory }));
     assert.deepEqual(
-      Array.from(results, (each) => fieldOf(each, "id")),
+      Array.from(results, (each) => topLevelValue(each, "id")),
       wanted.slice(0, count),
     );
   }

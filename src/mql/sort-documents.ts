@@ -5,17 +5,17 @@
 import { Heap } from "../base/heap.ts";
 import type { BsonArray } from "../bson/types.ts";
 import type { MqlDocument } from "./mql-document.ts";
-import { attempt, resumed, unfinished } from "./pauses.ts";
-import { bytesOfDocument, spillingOf, stageBytesMax } from "./pipeline/held-bytes.ts";
-import { isTurnAfter } from "./pipeline/stage.ts";
-import type { SharedMemory } from "./query-context.ts";
-import { SharedPart } from "./shared-part.ts";
+import { tryWithoutPausing, computeInSlices, unfinished } from "./pauses.ts";
+import { estimateDocumentMemory, spillSettingsOf, stageBytesMax } from "./pipeline/held-bytes.ts";
+import { shouldPauseAfter } from "./pipeline/stage.ts";
+import type { SharedMemoryBudget } from "./query-context.ts";
+import { MemoryReservation } from "./shared-part.ts";
 import type { SortKey, SortOrder } from "./sort-order.ts";
 import { ExternalSort } from "./spill/external-sort.ts";
-import { byteOrder, valueOrder } from "./spill/key-order.ts";
+import { byteKeyOrder, valueKeyOrder } from "./spill/key-order.ts";
 import type { KeyOrder } from "./spill/key-order.ts";
-import type { Steps, Working } from "./steps.ts";
-import { bytesOfValue } from "./value-memory.ts";
+import type { Steps, Pausable } from "./steps.ts";
+import { measureValueMemory } from "./value-memory.ts";
 
 export interface SortLimits {
   /** The number of leading documents to return. If omitted, all are returned. */
@@ -24,7 +24,7 @@ export interface SortLimits {
    * The budget to which the sorted documents are charged. An idle cursor keeps its share until it
    * is closed.
    */
-  readonly memory?: SharedMemory | undefined;
+  readonly memory?: SharedMemoryBudget | undefined;
 }
 
 /** The memory overhead of a heap item, excluding its key and its document. */
@@ -42,8 +42,12 @@ export function sortDocuments<T extends MqlDocument>(
   const { bytesOf } = order;
   const steps =
     bytesOf === undefined
-      ? sorted(documents, { order, keys: valueOrder(order.compare), convert: (key) => key }, limits)
-      : sorted(documents, { order, keys: byteOrder, convert: bytesOf }, limits);
+      ? sorted(
+          documents,
+          { order, keys: valueKeyOrder(order.compare), convert: (key) => key },
+          limits,
+        )
+      : sorted(documents, { order, keys: byteKeyOrder, convert: bytesOf }, limits);
   return steps as Steps<T | Buffer>;
 }
 
@@ -60,19 +64,19 @@ function* sorted<K>(
 ): Steps<MqlDocument> {
   const all = new ExternalSort("$sort", keys, memory);
   let left = count ?? Number.POSITIVE_INFINITY;
-  let first = count === undefined ? undefined : new First(order, count, memory);
+  let first = count === undefined ? undefined : new TopDocuments(order, count, memory);
   try {
     for (const document of documents) {
-      if (document === undefined || isTurnAfter(document)) yield undefined;
+      if (document === undefined || shouldPauseAfter(document)) yield undefined;
       if (document === undefined) continue;
-      let key = attempt(order.keyOf, document);
-      if (key === unfinished) key = yield* resumed(order.keyOf, document);
+      let key = tryWithoutPausing(order.keyOf, document);
+      if (key === unfinished) key = yield* computeInSlices(order.keyOf, document);
       if (first === undefined) {
         if (all.add(convert(key), document)) yield* all.flush();
       } else if (!first.add(key, document)) {
         for (const item of yield* first.take()) {
           if (all.add(convert(item.key), item.document)) yield* all.flush();
-          if (isTurnAfter(item.document)) yield undefined;
+          if (shouldPauseAfter(item.document)) yield undefined;
         }
         first.end();
         first = undefined;
@@ -82,7 +86,7 @@ function* sorted<K>(
       yield entry?.document;
       if (entry === undefined) continue;
       if (--left === 0) return;
-      if (first !== undefined && isTurnAfter(entry.document)) yield undefined;
+      if (first !== undefined && shouldPauseAfter(entry.document)) yield undefined;
     }
   } finally {
     first?.end();
@@ -98,22 +102,22 @@ interface Item {
   readonly bytes: number;
 }
 
-class First {
+class TopDocuments {
   readonly #order: SortOrder;
   readonly #countMax: number;
   readonly #bytesMax: number;
-  readonly #part: SharedPart;
+  readonly #part: MemoryReservation;
   /** The best documents so far, with the one that sorts last on top. */
   readonly #items: Heap<Item>;
   #bytes = 0;
-  #place = 0;
+  #nextPosition = 0;
 
-  constructor(order: SortOrder, countMax: number, memory: SharedMemory | undefined) {
+  constructor(order: SortOrder, countMax: number, memory: SharedMemoryBudget | undefined) {
     this.#order = order;
     this.#countMax = countMax;
-    const spilling = spillingOf(memory);
+    const spilling = spillSettingsOf(memory);
     this.#bytesMax = spilling === undefined ? stageBytesMax(memory) : spilling.afterBytes / 2;
-    this.#part = new SharedPart(memory);
+    this.#part = new MemoryReservation(memory);
     this.#items = new Heap((a, b) => (order.compare(a.key, b.key) || a.place - b.place) > 0);
   }
 
@@ -123,8 +127,9 @@ class First {
     const isFull = items.size === this.#countMax;
     const worst = isFull ? items.peek() : undefined;
     if (isFull && (worst === undefined || this.#order.compare(key, worst.key) >= 0)) return true;
-    const bytes = ITEM_BYTES + bytesOfValue(key as BsonArray) + bytesOfDocument(document);
-    const item = { document, key, place: this.#place++, bytes };
+    const bytes =
+      ITEM_BYTES + measureValueMemory(key as BsonArray) + estimateDocumentMemory(document);
+    const item = { document, key, place: this.#nextPosition++, bytes };
     if (isFull) items.replace(item);
     else items.push(item);
     this.#part.set((this.#bytes += bytes - (worst?.bytes ?? 0)));
@@ -132,11 +137,11 @@ class First {
   }
 
   /** Empties the heap and returns its items in sort order. */
-  *take(): Working<readonly Item[]> {
+  *take(): Pausable<readonly Item[]> {
     const all: Item[] = [];
     for (let item = this.#items.pop(); item !== undefined; item = this.#items.pop()) {
       all.push(item);
-      if (isTurnAfter(item.document)) yield undefined;
+      if (shouldPauseAfter(item.document)) yield undefined;
     }
     return all.toReversed();
   }

@@ -5,13 +5,19 @@ import { orderedKey } from "../bson/ordered-key.ts";
 import { undefinedValue } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 import { encodeDocument } from "../bson/write.ts";
-import { firstKey, keepKey, keepLargeKey, plainKey, sortPath } from "./sort-order-keys.ts";
+import {
+  readSortKey,
+  toOrderedKeyPart,
+  toOrderedKeyPartInSteps,
+  readTopLevelKeyPart,
+  parseSortPath,
+} from "./sort-order-keys.ts";
 
 function keyOf(paths: string, document: string): readonly unknown[] {
-  return firstKey(encodeDocument(parseExtendedDocument(document)), {
-    paths: paths.split(" ").map(sortPath),
-    keep: keepKey,
-    keepLarge: keepLargeKey,
+  return readSortKey(encodeDocument(parseExtendedDocument(document)), {
+    paths: paths.split(" ").map(parseSortPath),
+    keep: toOrderedKeyPart,
+    keepLarge: toOrderedKeyPartInSteps,
     compare: (a, b) => {
       const x = a.join();
       const y = b.join();
@@ -34,20 +40,22 @@ const cases: readonly (readonly [paths: string, document: string, values: readon
     ["a a.b", '{"a": [{"b": 5}]}', [new Map([["b", 5]]), 5]],
   ];
 
-test("firstKey() is the first key of an index on the same paths", () => {
+test("readSortKey() is the first key of an index on the same paths", () => {
   for (const [paths, document, values] of cases) {
     assert.deepEqual(keyOf(paths, document), values.map(orderedKey), `${paths} of ${document}`);
   }
   assert.throws(() => keyOf("a b", '{"a": [1], "b": [1]}'), /parallel arrays/);
 });
 
-test("plainKey() leaves arrays and paths with dots to firstKey()", () => {
+test("readTopLevelKeyPart() leaves arrays and paths with dots to readSortKey()", () => {
   const document = encodeDocument(
     new Map<string, BsonValue>([
       ["a", 1],
       ["b", [1]],
     ]),
   );
-  const keys = ["a", "b", "c", "a.b"].map((path) => plainKey(document, sortPath(path), keepKey));
+  const keys = ["a", "b", "c", "a.b"].map((path) =>
+    readTopLevelKeyPart(document, parseSortPath(path), toOrderedKeyPart),
+  );
   assert.deepEqual(keys, [orderedKey(1), undefined, orderedKey(null), undefined]);
 });

@@ -14,9 +14,9 @@ import { bsonTypes, undefinedValue } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 import { isLargeRaw, readInSteps } from "./large-values.ts";
 import { mqlError } from "./mql-error.ts";
-import { isTurnDue } from "./pauses.ts";
-import { keyInSteps } from "./pipeline/group-key.ts";
-import type { Working } from "./steps.ts";
+import { shouldPause } from "./pauses.ts";
+import { groupKeyInSteps } from "./pipeline/group-key.ts";
+import type { Pausable } from "./steps.ts";
 
 /** The cost, in work units, of following one path into an array element and building its key. */
 const ELEMENT_WORK = 6;
@@ -30,7 +30,7 @@ export interface SortPath {
   readonly indexes: readonly number[];
 }
 
-export function sortPath(path: string): SortPath {
+export function parseSortPath(path: string): SortPath {
   const names = path.split(".");
   return {
     names: names.map((name) => Buffer.from(name, "utf8")),
@@ -39,23 +39,23 @@ export function sortPath(path: string): SortPath {
 }
 
 /** Converts a value to a part of a sort key. The argument is undefined for a missing value. */
-export type KeepValue = (value: RawValue | undefined) => unknown;
+export type ToKeyPart = (value: RawValue | undefined) => unknown;
 
 const emptyArrayKey = orderedKey(undefinedValue);
 
 /** Converts a value to an order-preserving string. */
-export const keepKey: KeepValue = (value) => {
+export const toOrderedKeyPart: ToKeyPart = (value) => {
   if (value === undefined) return missingValueKey;
   return value === emptyArray ? emptyArrayKey : orderedKeyOfRaw(value);
 };
 
-/** Works like keepKey(), but pauses in a large value. */
-export function* keepLargeKey(value: RawValue): Working<string> {
-  return yield* keyInSteps(yield* readInSteps(value));
+/** Works like toOrderedKeyPart(), but pauses in a large value. */
+export function* toOrderedKeyPartInSteps(value: RawValue): Pausable<string> {
+  return yield* groupKeyInSteps(yield* readInSteps(value));
 }
 
 /** Decodes a value, so that it can be compared under a collation. */
-export const keepValue: KeepValue = (value): BsonValue => {
+export const toDecodedKeyPart: ToKeyPart = (value): BsonValue => {
   return value === undefined ? null : readValue(value);
 };
 
@@ -63,7 +63,7 @@ export const keepValue: KeepValue = (value): BsonValue => {
 const emptyArray: RawValue = { bytes: Buffer.alloc(0), type: bsonTypes.undefined, at: 0, end: 0 };
 
 /** The position that has been reached while following a path. */
-interface Reached {
+interface PathPosition {
   readonly path: SortPath;
   readonly value: RawValue | undefined;
   /** The number of path components consumed so far. */
@@ -76,37 +76,40 @@ interface Reached {
 
 export interface SortKeyReader {
   readonly paths: readonly SortPath[];
-  readonly keep: KeepValue;
-  readonly keepLarge: (value: RawValue) => Working<unknown>;
+  readonly keep: ToKeyPart;
+  readonly keepLarge: (value: RawValue) => Pausable<unknown>;
   compare(a: readonly unknown[], b: readonly unknown[]): number;
 }
 
 /** Returns the sort key of a document. Throws if two paths lead into different arrays. */
-export function firstKey(bytes: Buffer, reader: SortKeyReader): readonly unknown[] {
-  return firstOf(placesIn(bytes, reader), reader);
+export function readSortKey(bytes: Buffer, reader: SortKeyReader): readonly unknown[] {
+  return firstOf(startPositions(bytes, reader), reader);
 }
 
-/** Works like firstKey(), but pauses in a large document. */
-export function firstKeyInSteps(bytes: Buffer, reader: SortKeyReader): Working<readonly unknown[]> {
-  return firstInSteps(placesIn(bytes, reader), reader);
+/** Works like readSortKey(), but pauses in a large document. */
+export function readSortKeyInSteps(
+  bytes: Buffer,
+  reader: SortKeyReader,
+): Pausable<readonly unknown[]> {
+  return firstInSteps(startPositions(bytes, reader), reader);
 }
 
-function placesIn(bytes: Buffer, { paths }: SortKeyReader): readonly Reached[] {
+function startPositions(bytes: Buffer, { paths }: SortKeyReader): readonly PathPosition[] {
   const start: RawValue = { bytes, type: bsonTypes.document, at: 0, end: bytes.length };
   return paths.map((path) => follow({ path, value: start, step: 0, isEnd: false }));
 }
 
 /**
- * The fast path for a top-level field that is not an array. Returns undefined if firstKey() is
+ * The fast path for a top-level field that is not an array. Returns undefined if readSortKey() is
  * needed.
  */
-export function plainKey(bytes: Buffer, { names }: SortPath, keep: KeepValue): unknown {
+export function readTopLevelKeyPart(bytes: Buffer, { names }: SortPath, keep: ToKeyPart): unknown {
   if (names.length > 1) return undefined;
   const found = findElement(bytes, 0, names[0] as Buffer);
   return found?.type === bsonTypes.array ? undefined : keep(found);
 }
 
-function firstOf(places: readonly Reached[], reader: SortKeyReader): readonly unknown[] {
+function firstOf(places: readonly PathPosition[], reader: SortKeyReader): readonly unknown[] {
   countWork(ELEMENT_WORK * places.length);
   const array = arrayIn(places);
   if (array === undefined) return places.map((place) => keptAt(place, reader));
@@ -130,10 +133,10 @@ function firstOf(places: readonly Reached[], reader: SortKeyReader): readonly un
 }
 
 function* firstInSteps(
-  reached: readonly Reached[],
+  reached: readonly PathPosition[],
   reader: SortKeyReader,
-): Working<readonly unknown[]> {
-  const places: Reached[] = [];
+): Pausable<readonly unknown[]> {
+  const places: PathPosition[] = [];
   for (const place of reached) {
     if (isArray(place) || !needsSteps(place)) places.push(place);
     else places.push({ ...place, kept: yield* reader.keepLarge(place.value as RawValue) });
@@ -148,16 +151,16 @@ function* firstInSteps(
     const isLarge = inner.some(needsSteps);
     const key = isLarge ? yield* firstInSteps(inner, reader) : firstOf(inner, reader);
     if (first === undefined || reader.compare(key, first) < 0) first = key;
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
   return must(first);
 }
 
-function needsSteps({ value, kept }: Reached): boolean {
+function needsSteps({ value, kept }: PathPosition): boolean {
   return kept === undefined && value !== undefined && isLargeRaw(value);
 }
 
-function keptAt({ value, kept }: Reached, reader: SortKeyReader): unknown {
+function keptAt({ value, kept }: PathPosition, reader: SortKeyReader): unknown {
   return kept ?? reader.keep(value);
 }
 
@@ -165,7 +168,7 @@ function keptAt({ value, kept }: Reached, reader: SortKeyReader): unknown {
  * Returns the array at which the paths have stopped, if any. Throws if they stopped at different
  * arrays.
  */
-function arrayIn(places: readonly Reached[]): RawValue | undefined {
+function arrayIn(places: readonly PathPosition[]): RawValue | undefined {
   const array = places.find(isArray)?.value;
   if (array && places.some((place) => isArray(place) && place.value?.at !== array.at)) {
     throw mqlError("BadValue", "cannot sort with keys that are parallel arrays");
@@ -173,12 +176,12 @@ function arrayIn(places: readonly Reached[]): RawValue | undefined {
   return array;
 }
 
-function isArray({ value, isEnd }: Reached): boolean {
+function isArray({ value, isEnd }: PathPosition): boolean {
   return !isEnd && value?.type === bsonTypes.array;
 }
 
 /** Continues a path that stopped at an array into one of the array's elements. */
-function inElement(place: Reached, element: RawValue): Reached {
+function inElement(place: PathPosition, element: RawValue): PathPosition {
   if (!isArray(place)) return place;
   const { path, step } = place;
   if (step === path.names.length) return { ...place, value: element, isEnd: true };
@@ -191,7 +194,7 @@ function inElement(place: Reached, element: RawValue): Reached {
  * Follows a path through documents and numeric array indexes, until it ends or reaches an array
  * without an index.
  */
-function follow({ path, value: start, step: from }: Reached): Reached {
+function follow({ path, value: start, step: from }: PathPosition): PathPosition {
   let value = start;
   let step = from;
   const { names, indexes } = path;

@@ -3,14 +3,14 @@
  * the runs that the input already has, so sorted or reversed input takes one pass.
  */
 import { workMeter } from "../base/work-meter.ts";
-import type { Order } from "./compare-large.ts";
-import { TURN_WORK } from "./pauses.ts";
-import type { Working } from "./steps.ts";
+import type { ComparisonOrSteps } from "./compare-large.ts";
+import { WORK_PER_SLICE } from "./pauses.ts";
+import type { Pausable } from "./steps.ts";
 
-type Compare<T> = (a: T, b: T) => Order;
+type Compare<T> = (a: T, b: T) => ComparisonOrSteps;
 
 /** Works like toSorted(), but pauses. A short sort does not yield. */
-export function* sortedInSteps<T>(items: readonly T[], compare: Compare<T>): Working<T[]> {
+export function* sortedInSteps<T>(items: readonly T[], compare: Compare<T>): Pausable<T[]> {
   const sort = new MergeSort(items, compare);
   let ends = yield* sort.findRuns();
   while (ends.length > 1) ends = yield* sort.mergePairs(ends);
@@ -21,7 +21,7 @@ class MergeSort<T> {
   items: T[];
   #spare: T[] | undefined;
   readonly #compare: Compare<T>;
-  #pauseAt = workMeter.done + TURN_WORK;
+  #pauseAt = workMeter.done + WORK_PER_SLICE;
 
   constructor(items: readonly T[], compare: Compare<T>) {
     this.items = items.slice();
@@ -32,7 +32,7 @@ class MergeSort<T> {
    * Finds the sorted runs and returns their end indexes. Strictly descending runs are reversed in
    * place.
    */
-  *findRuns(): Working<readonly number[]> {
+  *findRuns(): Pausable<readonly number[]> {
     const { items } = this;
     const ends: number[] = [];
     for (let start = 0, end = 0; start < items.length; start = end) {
@@ -50,7 +50,7 @@ class MergeSort<T> {
   }
 
   /** Merges adjacent pairs of runs and returns the end indexes of the merged runs. */
-  *mergePairs(ends: readonly number[]): Working<readonly number[]> {
+  *mergePairs(ends: readonly number[]): Pausable<readonly number[]> {
     const from = this.items;
     const into = this.#spare ?? from.slice();
     const merged: number[] = [];
@@ -77,7 +77,7 @@ class MergeSort<T> {
 
   #isPauseDue(): boolean {
     if (++workMeter.done < this.#pauseAt) return false;
-    this.#pauseAt = workMeter.done + TURN_WORK;
+    this.#pauseAt = workMeter.done + WORK_PER_SLICE;
     return true;
   }
 }

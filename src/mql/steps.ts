@@ -8,15 +8,19 @@
 export type Steps<T> = Iterable<T | undefined>;
 
 /** A computation that yields only pauses and then returns one result. */
-export type Working<T> = Generator<undefined, T, undefined>;
+export type Pausable<T> = Generator<undefined, T, undefined>;
 
 /** Yields the results and ignores the pauses. */
-export function* resultsOf<T>(steps: Steps<T>): Iterable<T> {
+export function* resultsWithoutPauses<T>(steps: Steps<T>): Iterable<T> {
   for (const step of steps) if (step !== undefined) yield step;
 }
 
 /** Skips the first `skip` results, then yields at most `limit` results. */
-export function* sliced<T>(steps: Steps<T>, skip: number, limit: number | undefined): Steps<T> {
+export function* skipAndLimit<T>(
+  steps: Steps<T>,
+  skip: number,
+  limit: number | undefined,
+): Steps<T> {
   let skipped = 0;
   let count = 0;
   for (const step of steps) {

@@ -3,7 +3,7 @@
 const FIRST_UNITS = 1_024;
 
 /** Returns the UTF-16 code units of the concatenated strings. */
-export function codesOf(texts: readonly string[]): readonly number[] {
+export function codeUnitsOf(texts: readonly string[]): readonly number[] {
   const text = texts.join("");
   return Array.from({ length: text.length }, (_, at) => text.charCodeAt(at));
 }

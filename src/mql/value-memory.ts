@@ -19,15 +19,15 @@ const BUFFER_BYTES = 112;
 const SAMPLES = 512;
 
 /** Returns the memory use of a value, visiting all of its parts. */
-export function bytesOfValue(value: BsonValue | undefined): number {
-  return estimatedBytes(value, Number.POSITIVE_INFINITY);
+export function measureValueMemory(value: BsonValue | undefined): number {
+  return estimateValueMemory(value, Number.POSITIVE_INFINITY);
 }
 
 /**
  * Estimates the memory use of a value in bounded time. Small values are measured fully, and large
  * values are sampled.
  */
-export function estimatedBytes(value: BsonValue | undefined, samples = SAMPLES): number {
+export function estimateValueMemory(value: BsonValue | undefined, samples = SAMPLES): number {
   if (typeof value === "string") return SLOT_BYTES + STRING_BYTES + value.length;
   if (typeof value === "number") return SLOT_BYTES + ((value | 0) === value ? 0 : 16);
   if (typeof value !== "object" || value === null) {
@@ -45,7 +45,7 @@ function elementBytes(array: BsonArray, samples: number): number {
   countWork(count);
   let bytes = 0;
   for (let at = 0; at < count; at++) {
-    bytes += estimatedBytes(array[Math.floor((at * array.length) / count)], samples / count);
+    bytes += estimateValueMemory(array[Math.floor((at * array.length) / count)], samples / count);
   }
   return Math.round((bytes * array.length) / count);
 }
@@ -61,7 +61,7 @@ function fieldBytes(document: BsonDocument, samples: number): number {
   let bytes = 0;
   let left = count;
   for (const [name, each] of document) {
-    bytes += FIELD_BYTES + name.length + estimatedBytes(each, samples / count);
+    bytes += FIELD_BYTES + name.length + estimateValueMemory(each, samples / count);
     if (--left === 0) break;
   }
   return Math.round((bytes * document.size) / count);

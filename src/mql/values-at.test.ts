@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../test/support/documents-fixture.ts";
 import { encodeDocument } from "../bson/write.ts";
-import { LARGE_BYTES } from "./large-values.ts";
-import { resultsOf } from "./steps.ts";
+import { LARGE_VALUE_BYTES } from "./large-values.ts";
+import { resultsWithoutPauses } from "./steps.ts";
 import { valuesAt, valuesAtInSteps } from "./values-at.ts";
 
 test("valuesAt() and valuesAtInSteps() follow a path through documents and arrays", () => {
-  const padding = "x".repeat(LARGE_BYTES);
+  const padding = "x".repeat(LARGE_VALUE_BYTES);
   const rows = [{ a: [1, [2]], padding }, { a: null }, [{ a: 3 }], 4];
   const document = encodeDocument(documentOf({ rows }));
   for (const [path, expected] of [
@@ -17,6 +17,6 @@ test("valuesAt() and valuesAtInSteps() follow a path through documents and array
     ["rows.none", []],
   ] as const) {
     assert.deepEqual(valuesAt(document, path), expected);
-    assert.deepEqual([...resultsOf(valuesAtInSteps(document, path))], expected);
+    assert.deepEqual([...resultsWithoutPauses(valuesAtInSteps(document, path))], expected);
   }
 });

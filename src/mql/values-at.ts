@@ -8,18 +8,18 @@ import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, isArray } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 import { isLargeRaw, readInSteps } from "./large-values.ts";
-import { isTurnDue } from "./pauses.ts";
-import type { Steps, Working } from "./steps.ts";
+import { shouldPause } from "./pauses.ts";
+import type { Steps, Pausable } from "./steps.ts";
 
 /** The cost, in work units, of following a path into one array element. */
 const ELEMENT_WORK = 4;
 
 export function valuesAt(document: Buffer, path: string): readonly BsonValue[] {
-  return wholeValuesAt(document, path).flatMap((value) => (isArray(value) ? value : [value]));
+  return unexpandedValuesAt(document, path).flatMap((value) => (isArray(value) ? value : [value]));
 }
 
 /** Works like valuesAt(), but does not expand arrays at the end of the path. */
-export function wholeValuesAt(document: Buffer, path: string): readonly BsonValue[] {
+export function unexpandedValuesAt(document: Buffer, path: string): readonly BsonValue[] {
   const names = path.split(".").map((name) => Buffer.from(name, "utf8"));
   const values: BsonValue[] = [];
   follow({ bytes: document, type: bsonTypes.document, at: 0, end: document.length }, names, values);
@@ -35,7 +35,11 @@ export function* valuesAtInSteps(document: Buffer, path: string): Steps<BsonValu
   for (const value of values) yield* isArray(value) ? value : [value];
 }
 
-function* followInSteps(raw: RawValue, names: readonly Buffer[], into: BsonValue[]): Working<void> {
+function* followInSteps(
+  raw: RawValue,
+  names: readonly Buffer[],
+  into: BsonValue[],
+): Pausable<void> {
   if (!isLargeRaw(raw)) return follow(raw, names, into);
   const [name, ...rest] = names;
   if (name === undefined) {
@@ -49,7 +53,7 @@ function* followInSteps(raw: RawValue, names: readonly Buffer[], into: BsonValue
   while (elements.next()) {
     if (elements.type === bsonTypes.document) yield* followInSteps(elements, names, into);
     countWork(ELEMENT_WORK + ((elements.end - elements.at) >> 5));
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
 }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseDecimal } from "../bson/decimal-text.ts";
 import { toBsonDouble } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
-import { isWhole, wholeNumber } from "./whole-number.ts";
+import { isWholeNumber, truncateToInt64 } from "./whole-number.ts";
 
 const cases: readonly (readonly [value: BsonValue, whole: bigint | undefined, isExact: boolean])[] =
   [
@@ -19,9 +19,9 @@ const cases: readonly (readonly [value: BsonValue, whole: bigint | undefined, is
     ["5", undefined, false],
   ];
 
-test("wholeNumber() cuts off fractions, and isWhole() finds them", () => {
+test("truncateToInt64() cuts off fractions, and isWholeNumber() finds them", () => {
   for (const [value, whole, isExact] of cases) {
-    assert.equal(wholeNumber(value), whole, String(value));
-    assert.equal(isWhole(value), isExact, String(value));
+    assert.equal(truncateToInt64(value), whole, String(value));
+    assert.equal(isWholeNumber(value), isExact, String(value));
   }
 });

@@ -9,7 +9,7 @@ import type { BsonValue } from "../bson/types.ts";
  * Truncates a number to an integer. Returns undefined if the value is not a finite number or does
  * not fit in 64 bits.
  */
-export function wholeNumber(value: BsonValue | undefined): bigint | undefined {
+export function truncateToInt64(value: BsonValue | undefined): bigint | undefined {
   if (typeof value === "bigint") return value;
   const whole = truncated(value);
   return whole !== undefined && isInt64(whole) ? whole : undefined;
@@ -31,6 +31,6 @@ function truncated(value: BsonValue | undefined): bigint | undefined {
 }
 
 /** Whether a number has no fraction. */
-export function isWhole(value: BsonValue | undefined): boolean {
+export function isWholeNumber(value: BsonValue | undefined): boolean {
   return isNumeric(value) && toExactBigInt(value) !== undefined;
 }

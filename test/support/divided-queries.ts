@@ -9,10 +9,10 @@ import type { BsonArray } from "../../src/bson/types.ts";
 import { rulesOf } from "../../src/models/documents/bucket-rules.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { vectorIndexRequest } from "../../src/models/documents/vector/vector-index.ts";
-import { resultsOf } from "../../src/mql/steps.ts";
+import { resultsWithoutPauses } from "../../src/mql/steps.ts";
 import type { Steps } from "../../src/mql/steps.ts";
 import { splitFind } from "../../src/mql/divided/split-find.ts";
-import type { WholeFind } from "../../src/mql/divided/split-find.ts";
+import type { FullFindRequest } from "../../src/mql/divided/split-find.ts";
 import { splitPipeline } from "../../src/mql/divided/split-pipeline.ts";
 
 const rows = numbered(40, (id) => ({
@@ -27,7 +27,7 @@ const indexes = [{ words: "text" }, { place: "2d" }].map((key) => ({ key: docume
 const vector = { name: "v", field: "place", dimensions: 2, distance: "euclidean" } as const;
 
 function shown(steps: Steps<Buffer>): unknown[] {
-  return Array.from(resultsOf(steps), (row) => plain(readDocument(row)));
+  return Array.from(resultsWithoutPauses(steps), (row) => plain(readDocument(row)));
 }
 
 export async function dividedQueries(t: TestContext) {
@@ -42,7 +42,7 @@ export async function dividedQueries(t: TestContext) {
     await documents.insert(session.context, { bucket, documents: own.map(encoded) });
   }
   await session.settled();
-  const ask = async (bucket: string, request: WholeFind | { pipeline: BsonArray }) => {
+  const ask = async (bucket: string, request: FullFindRequest | { pipeline: BsonArray }) => {
     const cursor = await ("pipeline" in request
       ? documents.aggregate(session.context, { bucket, ...request })
       : documents.find(session.context, { bucket, ...request }));
@@ -57,7 +57,7 @@ export async function dividedQueries(t: TestContext) {
   return async (given: object): Promise<number> => {
     const request = Array.isArray(given)
       ? { pipeline: bson(given) as BsonArray }
-      : (Object.fromEntries(documentOf({ ...given })) as WholeFind);
+      : (Object.fromEntries(documentOf({ ...given })) as FullFindRequest);
     const split =
       "pipeline" in request
         ? must(splitPipeline(request.pipeline, context))

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { distinctEntries } from "../../src/mql/distinct-entries.ts";
 import { makeCollation } from "../../src/mql/make-collation.ts";
-import { completed } from "../../src/mql/pauses.ts";
-import { groupKey, keyInSteps } from "../../src/mql/pipeline/group-key.ts";
+import { runOrAbandon } from "../../src/mql/pauses.ts";
+import { groupKey, groupKeyInSteps } from "../../src/mql/pipeline/group-key.ts";
 import { bson, documentOf, encoded } from "./documents-fixture.ts";
 import { paused, pausedResults } from "./paused-steps.ts";
 
@@ -39,5 +39,5 @@ export function assertQueriesPause(make: (end: number) => unknown, locale = "sim
   const entries = paused(distinctEntries(documents, "v", collation), "distinct");
   assert.equal(new Set(entries.map(({ key }) => key)).size, 2);
   const value = bson(make(1));
-  assert.ok(completed(keyInSteps(value, collation)) === groupKey(value, collation));
+  assert.ok(runOrAbandon(groupKeyInSteps(value, collation)) === groupKey(value, collation));
 }

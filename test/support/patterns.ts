@@ -3,16 +3,16 @@ import * as fc from "fast-check";
 import { BsonRegex } from "../../src/bson/types.ts";
 import { mongoCodeOf } from "../../src/mql/mql-error.ts";
 import { compilePattern } from "../../src/mql/pattern.ts";
-import { completed } from "../../src/mql/pauses.ts";
-import { resultsOf } from "../../src/mql/steps.ts";
+import { runOrAbandon } from "../../src/mql/pauses.ts";
+import { resultsWithoutPauses } from "../../src/mql/steps.ts";
 import { Backtracker } from "../../src/mql/regex/backtracker.ts";
 import { parsePattern } from "../../src/mql/regex/parse-pattern.ts";
 import { compileProgram } from "../../src/mql/regex/program.ts";
 import type { Program } from "../../src/mql/regex/program.ts";
-import { Subject } from "../../src/mql/regex/subject.ts";
+import { RegexSubject } from "../../src/mql/regex/subject.ts";
 
-export function subjectOf(text: string): Subject {
-  return new Subject(Buffer.from(text));
+export function subjectOf(text: string): RegexSubject {
+  return new RegexSubject(Buffer.from(text));
 }
 
 export function programOf(pattern: string, use: "automaton" | "backtracking"): Program {
@@ -23,7 +23,7 @@ export function programOf(pattern: string, use: "automaton" | "backtracking"): P
 export function isExplosive(pattern: string, text: string, options = ""): boolean {
   const program = compileProgram(parsePattern(pattern, options), "backtracking") as Program;
   try {
-    completed(new Backtracker(program, subjectOf(text)).find(0));
+    runOrAbandon(new Backtracker(program, subjectOf(text)).find(0));
     return false;
   } catch (error) {
     if (mongoCodeOf(error) === 51156) return true;
@@ -35,7 +35,7 @@ export function isExplosive(pattern: string, text: string, options = ""): boolea
 export function firstMatch(pattern: string, text: string, options = "") {
   const compiled = compilePattern(new BsonRegex(pattern, options));
   const subject = subjectOf(text);
-  const [bounds] = resultsOf(compiled.matchesIn(subject));
+  const [bounds] = resultsWithoutPauses(compiled.matchesIn(subject));
   return (
     bounds &&
     Array.from({ length: compiled.groupCount + 1 }, (_, group) => {

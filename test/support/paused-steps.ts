@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { workMeter } from "../../src/base/work-meter.ts";
 import type { BsonArray } from "../../src/bson/types.ts";
 import type { Collation } from "../../src/mql/collation.ts";
-import { filterOf } from "../../src/mql/filter/compile-filter.ts";
-import { bytesOf, fieldOf } from "../../src/mql/mql-document.ts";
+import { compileFilterNode } from "../../src/mql/filter/compile-filter.ts";
+import { toEncoded, topLevelValue } from "../../src/mql/mql-document.ts";
 import type { MqlDocument } from "../../src/mql/mql-document.ts";
-import { ATTEMPT_WORK, TURN_WORK, withPauses } from "../../src/mql/pauses.ts";
+import { ATTEMPT_WORK_MAX, WORK_PER_SLICE, withPauses } from "../../src/mql/pauses.ts";
 import { compilePipeline } from "../../src/mql/pipeline/compile-pipeline.ts";
 import { InnerPipeline } from "../../src/mql/pipeline/inner-pipeline.ts";
-import { matching } from "../../src/mql/pipeline/stages/match.ts";
+import { filterDocuments } from "../../src/mql/pipeline/stages/match.ts";
 import type { Steps } from "../../src/mql/steps.ts";
 import { bson } from "./documents-fixture.ts";
 import { testContext } from "./pipeline-cases.ts";
@@ -17,7 +17,7 @@ import { testContext } from "./pipeline-cases.ts";
 /** The number of elements in a large test value. */
 export const LENGTH = 40_000;
 /** Allows for one abandoned attempt and one non-allocating pass, such as measuring a size. */
-const WORK_MAX = ATTEMPT_WORK + 2 * TURN_WORK + LENGTH;
+const WORK_MAX = ATTEMPT_WORK_MAX + 2 * WORK_PER_SLICE + LENGTH;
 
 export function paused<T>(steps: Steps<T>, name: string, workMax = WORK_MAX): readonly T[] {
   const results: T[] = [];
@@ -46,9 +46,11 @@ export function pausedResults(
   const compiled = compilePipeline(bson(stages) as BsonArray, context);
   const steps = new InnerPipeline(compiled, context).runOn(documents, {
     find(_, filter) {
-      const all = documents.map(bytesOf);
-      return filter ? matching(all, filterOf(filter, context)) : all;
+      const all = documents.map(toEncoded);
+      return filter ? filterDocuments(all, compileFilterNode(filter, context)) : all;
     },
   });
-  return paused(steps, JSON.stringify(stages).slice(0, 200)).map((each) => fieldOf(each, "n"));
+  return paused(steps, JSON.stringify(stages).slice(0, 200)).map((each) =>
+    topLevelValue(each, "n"),
+  );
 }

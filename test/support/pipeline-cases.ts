@@ -4,17 +4,17 @@ import { isCronosError } from "../../src/base/errors.ts";
 import { parseExtendedJson, printExtendedValue } from "../../src/bson/extended-json.ts";
 import type { BsonArray, BsonDocument } from "../../src/bson/types.ts";
 import { encodeDocument } from "../../src/bson/write.ts";
-import { filterOf } from "../../src/mql/filter/compile-filter.ts";
-import { valuesOf } from "../../src/mql/mql-document.ts";
+import { compileFilterNode } from "../../src/mql/filter/compile-filter.ts";
+import { toDecoded } from "../../src/mql/mql-document.ts";
 import type { MqlDocument } from "../../src/mql/mql-document.ts";
 import { mongoCodeOf } from "../../src/mql/mql-error.ts";
 import type { QueryContext } from "../../src/mql/query-context.ts";
 import type { Steps } from "../../src/mql/steps.ts";
-import { resultsOf } from "../../src/mql/steps.ts";
+import { resultsWithoutPauses } from "../../src/mql/steps.ts";
 import { compilePipeline } from "../../src/mql/pipeline/compile-pipeline.ts";
 import { InnerPipeline } from "../../src/mql/pipeline/inner-pipeline.ts";
 import type { PipelineSources } from "../../src/mql/pipeline/pipeline.ts";
-import { matching } from "../../src/mql/pipeline/stages/match.ts";
+import { filterDocuments } from "../../src/mql/pipeline/stages/match.ts";
 
 /**
  * A pipeline, its input documents, and either the expected array or an error such as "15958 the
@@ -68,7 +68,7 @@ export function runPipeline(
   { sources, context }: TestRun,
 ): readonly BsonDocument[] {
   const pipeline = new InnerPipeline(compilePipeline(stages, context), context);
-  return [...resultsOf(pipeline.runOn(inTurns(documents), sources))].map(valuesOf);
+  return [...resultsWithoutPauses(pipeline.runOn(inTurns(documents), sources))].map(toDecoded);
 }
 
 export function runApart(
@@ -102,7 +102,7 @@ export function sourcesOf(
     find({ collection }, filter) {
       const all = parsed.get(collection) ?? [];
       if (filter === undefined) return all;
-      return matching(all, filterOf(filter, context)) as Steps<Buffer>;
+      return filterDocuments(all, compileFilterNode(filter, context)) as Steps<Buffer>;
     },
   };
 }

@@ -1,5 +1,5 @@
 /** A query memory budget that spills early, to fake spill files that are kept in memory. */
-import type { SharedMemory, SpillFile } from "../../src/mql/query-context.ts";
+import type { SharedMemoryBudget, SpillFile } from "../../src/mql/query-context.ts";
 
 export function tinyMemory(afterBytes: number) {
   const counts = { held: 0, mostHeld: 0, open: 0, opened: 0 };
@@ -13,7 +13,7 @@ export function tinyMemory(afterBytes: number) {
       close: () => void counts.open--,
     };
   };
-  const memory: SharedMemory = {
+  const memory: SharedMemoryBudget = {
     spilling: { afterBytes, isMemoryScarce: () => false, open },
     hold: (bytes) => void (counts.mostHeld = Math.max(counts.mostHeld, (counts.held += bytes))),
     release: (bytes) => void (counts.held -= bytes),

@@ -11,7 +11,7 @@ import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { directionOf } from "../../models/documents/bucket.ts";
-import { fullCollation } from "../../mql/full-collation.ts";
+import { withCollationDefaults } from "../../mql/full-collation.ts";
 import { documentFrom, subdocumentOf, withoutFields } from "./document-fields.ts";
 import { asRawCursor, toDriverDocument } from "./driver-document.ts";
 
@@ -126,6 +126,6 @@ function effectiveOption(options: BsonDocument, name: string): BsonValue | undef
     return [value.get("timeField") ?? null, value.get("metaField") ?? null];
   }
   if (name !== "collation") return value;
-  const collation = fullCollation(value);
+  const collation = withCollationDefaults(value);
   return collation && withoutFields(collation, "version");
 }

@@ -4,14 +4,14 @@
 import { Double, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { bucketAway, isOnlyOn } from "../../models/documents/placement.ts";
-import { filterOf } from "../../mql/filter/compile-filter.ts";
+import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import type { SearchIndexes } from "../../mql/filter/search-indexes.ts";
-import { bytesOf } from "../../mql/mql-document.ts";
+import { toEncoded } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
 import type { Pipeline, PipelineSources } from "../../mql/pipeline/pipeline.ts";
-import { matching } from "../../mql/pipeline/stages/match.ts";
+import { filterDocuments } from "../../mql/pipeline/stages/match.ts";
 import type { Steps } from "../../mql/steps.ts";
 import { rulesOf } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -89,7 +89,10 @@ export function scanDocuments(
     const bucket = known && parts.buckets.catalog.again(view, known);
     if (bucket === undefined) return [];
     const environment = queryContext(parts, bucket, request);
-    return matchesIn(view, bucket, { filter: filterOf(request.node, environment), environment });
+    return matchesIn(view, bucket, {
+      filter: compileFilterNode(request.node, environment),
+      environment,
+    });
   };
   return new StepCursor(new StepReader<Buffer>({ ...parts, context, open }));
 }
@@ -179,7 +182,7 @@ class PipelineRun {
       this.#bucket = catalog.again(view, bucket);
     }
     for (const document of pipeline.run(this.#input(view), this.#sources(view, 0))) {
-      yield document && bytesOf(document);
+      yield document && toEncoded(document);
     }
   }
 
@@ -216,7 +219,7 @@ class PipelineRun {
         const source = this.#localSource(view, namespace, name);
         const { bucket, pipeline } = source;
         const environment = { ...this.#options.environment, searchIndexes: indexesOf(bucket) };
-        const filter = node.kind === "always" ? undefined : filterOf(node, environment);
+        const filter = node.kind === "always" ? undefined : compileFilterNode(node, environment);
         if (pipeline !== undefined) {
           if (depth === VIEW_DEPTH_MAX) throw viewDepthError();
           const sources = this.#sources(view, depth + 1, namespace.name);
@@ -247,8 +250,8 @@ class PipelineRun {
       input = new DocumentSelection(bucket, start, environment).documents(view);
     if (start.kind === "vectors") input = vectorResults(view, start.query, { bucket, environment });
     const documents = run(input, sources);
-    for (const document of filter === undefined ? documents : matching(documents, filter)) {
-      yield document && bytesOf(document);
+    for (const document of filter === undefined ? documents : filterDocuments(documents, filter)) {
+      yield document && toEncoded(document);
     }
   }
 

@@ -3,7 +3,7 @@ import { areEqual } from "../../bson/compare.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
-import { nearNotAllowed } from "../../mql/filter/search-indexes.ts";
+import { nearNotAllowedError } from "../../mql/filter/search-indexes.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { bindingsIn, deleteBinding } from "../../models/documents/bindings.ts";
@@ -190,7 +190,7 @@ function settingsOf(options: BucketOptions): BucketSettings {
   const { validator, collation } = options;
   if (validator !== undefined) {
     const filter = compileFilter(validator, { now: 0, isDefinition: true });
-    if (filter.distance !== undefined) throw nearNotAllowed();
+    if (filter.distance !== undefined) throw nearNotAllowedError();
   }
   const { validationLevel = "strict", validationAction = "error", others } = options;
   const collated = collation && makeCollation(collation);

@@ -4,7 +4,7 @@
  */
 import { mqlError } from "../../mql/mql-error.ts";
 import { STAGE_BYTES_MAX } from "../../mql/pipeline/held-bytes.ts";
-import type { SharedMemory, Spilling } from "../../mql/query-context.ts";
+import type { SharedMemoryBudget, SpillSettings } from "../../mql/query-context.ts";
 import type { ReadCounts } from "../../models/documents/plan/scan.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { noMetrics } from "../common/metrics.ts";
@@ -34,7 +34,7 @@ export interface IdleCursor {
 export interface DocumentUsageParts {
   readonly clock: Clock;
   /** The shared query memory, which buffered results count against. */
-  readonly memory?: (SharedMemory & { readonly held?: number }) | undefined;
+  readonly memory?: (SharedMemoryBudget & { readonly held?: number }) | undefined;
   readonly spillFiles?: SpillFiles | undefined;
   readonly settings?: Pick<EngineSettings, "queryMemoryBytes"> | undefined;
   readonly metrics?: EngineMetrics | undefined;
@@ -50,7 +50,7 @@ export class DocumentUsage {
   readonly #memory: DocumentUsageParts["memory"];
   readonly #spillFiles: SpillFiles | undefined;
   #stageBytesMax = STAGE_BYTES_MAX;
-  #spilling: Spilling | undefined;
+  #spilling: SpillSettings | undefined;
   /** The idle cursors, oldest first, with the monotonic time of their last read. */
   readonly #idleCursors = new Map<IdleCursor, number>();
 
@@ -132,13 +132,17 @@ function shareOfStage(queryMemoryBytes: number): number {
   return Math.max(STAGE_BYTES_MAX, Math.floor(queryMemoryBytes / 2));
 }
 
-class CursorMemory implements SharedMemory {
+class CursorMemory implements SharedMemoryBudget {
   heldBytes = 0;
   readonly stageBytesMax: number;
-  readonly spilling: SharedMemory["spilling"];
-  readonly #whole: SharedMemory;
+  readonly spilling: SharedMemoryBudget["spilling"];
+  readonly #whole: SharedMemoryBudget;
 
-  constructor(whole: SharedMemory, stageBytesMax: number, spilling: SharedMemory["spilling"]) {
+  constructor(
+    whole: SharedMemoryBudget,
+    stageBytesMax: number,
+    spilling: SharedMemoryBudget["spilling"],
+  ) {
     this.spilling = spilling;
     this.#whole = whole;
     this.stageBytesMax = stageBytesMax;

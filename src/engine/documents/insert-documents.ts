@@ -10,9 +10,9 @@ import type { BsonValue } from "../../bson/types.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { idName, withId, withNewId } from "../../models/documents/bucket-writer.ts";
 import type { Validator } from "../../models/documents/validator.ts";
-import { pausing } from "../../mql/pauses.ts";
-import type { SharedMemory } from "../../mql/query-context.ts";
-import type { Working } from "../../mql/steps.ts";
+import { computeWithPauses } from "../../mql/pauses.ts";
+import type { SharedMemoryBudget } from "../../mql/query-context.ts";
+import type { Pausable } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -43,7 +43,7 @@ export interface DocumentWriteParts {
   readonly buckets: Buckets;
   readonly receipts: WriteReceipts;
   /** The query memory that large intermediate values of expressions count against. */
-  readonly memory?: SharedMemory | undefined;
+  readonly memory?: SharedMemoryBudget | undefined;
 }
 
 export function insertDocuments(
@@ -116,11 +116,11 @@ class Insert {
     return validating && runSyncOrInTimeSlices(validating, this.#parts, { context, deadline });
   }
 
-  *#validating(validator: Validator, newId: () => BsonValue): Working<void> {
+  *#validating(validator: Validator, newId: () => BsonValue): Pausable<void> {
     for (const [at, given] of this.#request.documents.entries()) {
       try {
         const document = withId(given, newId);
-        yield* pausing((each) => validator.prepare(each), document);
+        yield* computeWithPauses((each) => validator.prepare(each), document);
         this.#validated[at] = document;
       } catch (error) {
         // The same error is thrown again when the document is written.

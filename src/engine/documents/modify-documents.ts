@@ -11,7 +11,7 @@ import { workMeter } from "../../base/work-meter.ts";
 import { orderedKey } from "../../bson/ordered-key.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
-import { attempt, unfinished, withPauses } from "../../mql/pauses.ts";
+import { tryWithoutPausing, unfinished, withPauses } from "../../mql/pauses.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
@@ -204,7 +204,7 @@ function quickMatches(
   const workMax = workMeter.done + OPERATION_WORK_MAX;
   const own = (document: Buffer): MatchedDocument => precomputeUpdate(rules, document);
   return documents.map((document) => {
-    const match = workMeter.done > workMax ? unfinished : attempt(own, document);
+    const match = workMeter.done > workMax ? unfinished : tryWithoutPausing(own, document);
     if (match === unfinished) throw new TimeSliceExceeded();
     return match;
   });

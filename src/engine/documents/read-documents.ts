@@ -8,7 +8,7 @@ import type { DistinctEntry } from "../../mql/distinct-entries.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import { LargeMap } from "../../mql/large-map.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { eachDocument } from "../../mql/pipeline/each-document.ts";
+import { mapDocuments } from "../../mql/pipeline/each-document.ts";
 import type { Projection } from "../../mql/projection.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
 import type { Steps } from "../../mql/steps.ts";
@@ -185,7 +185,7 @@ function projectionOf(
 }
 
 function projected(documents: Steps<Buffer>, projection: Projection): Steps<Buffer> {
-  return eachDocument(documents, (document) => projection.apply(document));
+  return mapDocuments(documents, (document) => projection.apply(document));
 }
 
 export function countDocuments(

@@ -11,14 +11,14 @@ import type { Collation } from "../../mql/collation.ts";
 import { compileSort } from "../../mql/compile-sort.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
-import { letValues } from "../../mql/let-values.ts";
+import { evaluateLetVariables } from "../../mql/let-values.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { TURN_DOCUMENTS } from "../../mql/pipeline/stage.ts";
-import type { QueryContext, SharedMemory } from "../../mql/query-context.ts";
+import { DOCUMENTS_PER_SLICE } from "../../mql/pipeline/stage.ts";
+import type { QueryContext, SharedMemoryBudget } from "../../mql/query-context.ts";
 import { sortDocuments } from "../../mql/sort-documents.ts";
 import type { SortField, SortOrder } from "../../mql/sort-order.ts";
-import { sliced } from "../../mql/steps.ts";
+import { skipAndLimit } from "../../mql/steps.ts";
 import type { Steps } from "../../mql/steps.ts";
 import { rulesOf } from "../../models/documents/bucket-rules.ts";
 import type { IndexRules } from "../../models/documents/bucket-rules.ts";
@@ -50,7 +50,7 @@ import type { SlowExpressionCache } from "./slow-values.ts";
 export interface QueryParts {
   readonly clock: Clock;
   readonly random: Random;
-  readonly memory?: SharedMemory | undefined;
+  readonly memory?: SharedMemoryBudget | undefined;
   readonly use?: Pick<DocumentUsage, "examined"> | undefined;
   /** Computes slow expressions with pauses. Omitted if the request has none or cannot pause. */
   readonly slowValues?: SlowExpressionCache | undefined;
@@ -81,7 +81,7 @@ export function queryContext(
   };
   const { let: given } = request;
   if (given === undefined) return context;
-  const compute = (): QueryContext["variables"] => letValues(given, context);
+  const compute = (): QueryContext["variables"] => evaluateLetVariables(given, context);
   return { ...context, variables: slowValues?.of("let", compute) ?? compute() };
 }
 
@@ -195,11 +195,15 @@ export class DocumentSelection {
     const source = skip > 0 && (order === undefined || plan.isSorted) && this.#exactSource(plan);
     if (source && inserted === undefined) {
       const own = asQuery(scan);
-      return sliced(documentsWith(sliced(idKeysOf(source, own), skip, undefined), own), 0, limit);
+      return skipAndLimit(
+        documentsWith(skipAndLimit(idKeysOf(source, own), skip, undefined), own),
+        0,
+        limit,
+      );
     }
     let documents = inserted ?? documentsOf(plan.read, scan);
     if (sort !== undefined && !plan.isSorted) documents = sort(documents);
-    return skip === 0 && limit === undefined ? documents : sliced(documents, skip, limit);
+    return skip === 0 && limit === undefined ? documents : skipAndLimit(documents, skip, limit);
   }
 
   /**
@@ -270,7 +274,7 @@ export class DocumentSelection {
         : documentsOf(plan.plan.read, scan);
     const { skip = 0, limit } = this.#request;
     if (limit === 0) return [];
-    return skip === 0 && limit === undefined ? all : sliced(all, skip, limit);
+    return skip === 0 && limit === undefined ? all : skipAndLimit(all, skip, limit);
   }
 
   #countFromStatistics(view: ReadView): number {
@@ -284,7 +288,7 @@ export class DocumentSelection {
 function* blanks(count: number): Steps<Buffer> {
   for (let at = 1; at <= count; at++) {
     yield blank;
-    if (at % TURN_DOCUMENTS === 0) yield undefined;
+    if (at % DOCUMENTS_PER_SLICE === 0) yield undefined;
   }
 }
 

@@ -5,9 +5,15 @@
  * request runs again.
  */
 import { mqlError } from "../../mql/mql-error.ts";
-import { attempt, ATTEMPT_WORK, resumed, unfinished, withPauses } from "../../mql/pauses.ts";
-import type { SharedMemory } from "../../mql/query-context.ts";
-import type { Working } from "../../mql/steps.ts";
+import {
+  tryWithoutPausing,
+  ATTEMPT_WORK_MAX,
+  computeInSlices,
+  unfinished,
+  withPauses,
+} from "../../mql/pauses.ts";
+import type { SharedMemoryBudget } from "../../mql/query-context.ts";
+import type { Pausable } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
@@ -21,11 +27,11 @@ const UNCONTENDED_RUNS = 5;
  * longer expression is retried until the document stays the same, as in MongoDB after a write
  * conflict.
  */
-export const CONTENDED_DOCUMENT_WORK_MAX = 16 * ATTEMPT_WORK;
+export const CONTENDED_DOCUMENT_WORK_MAX = 16 * ATTEMPT_WORK_MAX;
 
 export interface PausingParts {
   readonly clock: Clock;
-  readonly memory?: SharedMemory | undefined;
+  readonly memory?: SharedMemoryBudget | undefined;
 }
 
 interface CachedValue {
@@ -35,9 +41,9 @@ interface CachedValue {
 
 /** Thrown to abort a request so that `steps` can compute the slow value. */
 class Postponed extends Error {
-  readonly steps: Working<void>;
+  readonly steps: Pausable<void>;
 
-  constructor(steps: Working<void>) {
+  constructor(steps: Pausable<void>) {
     super("Expression takes long");
     this.steps = steps;
   }
@@ -61,9 +67,12 @@ export class SlowExpressionCache {
     const isKnown = known !== undefined && (input === undefined || known.input?.equals(input));
     if (isKnown === true) return known?.value as T;
     const keep = (): void => void this.#known.set(name, { input, value: compute() });
-    const workMax = this.#runs > UNCONTENDED_RUNS ? CONTENDED_DOCUMENT_WORK_MAX : ATTEMPT_WORK;
-    if (withPauses(this.#parts.memory, () => attempt(keep, undefined, workMax)) === unfinished) {
-      throw new Postponed(resumed(keep, undefined));
+    const workMax = this.#runs > UNCONTENDED_RUNS ? CONTENDED_DOCUMENT_WORK_MAX : ATTEMPT_WORK_MAX;
+    if (
+      withPauses(this.#parts.memory, () => tryWithoutPausing(keep, undefined, workMax)) ===
+      unfinished
+    ) {
+      throw new Postponed(computeInSlices(keep, undefined));
     }
     return this.#known.get(name)?.value as T;
   }
@@ -96,7 +105,7 @@ export class SlowExpressionCache {
  * done.
  */
 export function runSyncOrInTimeSlices<T>(
-  steps: Working<T>,
+  steps: Pausable<T>,
   parts: PausingParts,
   { context, deadline }: { readonly context: CallContext; readonly deadline: number | undefined },
 ): MaybePromise<T> {
@@ -122,7 +131,7 @@ export interface TimeSliceLimits {
 
 /** Runs steps to completion, yielding to the event loop after each time slice. */
 export async function runInTimeSlices<T>(
-  steps: Working<T>,
+  steps: Pausable<T>,
   { clock, memory }: PausingParts,
   { check, deadline = Number.POSITIVE_INFINITY }: TimeSliceLimits,
 ): Promise<T> {

@@ -9,7 +9,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { withPauses } from "../../mql/pauses.ts";
-import type { SharedMemory } from "../../mql/query-context.ts";
+import type { SharedMemoryBudget } from "../../mql/query-context.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
@@ -46,7 +46,7 @@ export interface StepReaderParts {
   /** Starts the query on a view. It is called again if the query restarts. */
   readonly open: (view: ReadView) => Steps<unknown>;
   /** The query memory that large intermediate values of expressions count against. */
-  readonly memory?: SharedMemory | undefined;
+  readonly memory?: SharedMemoryBudget | undefined;
   readonly maxTimeMs?: number | undefined;
   /**
    * Returns true if the query may continue in a newer snapshot when its snapshot retains too much

@@ -14,7 +14,7 @@ import { VectorImage } from "../../models/documents/vector/vector-image.ts";
 import type { VectorBlock } from "../../models/documents/vector/vector-image.ts";
 import type { VectorChange } from "../../models/documents/vector/vector-rows.ts";
 import { HEAD_BYTES, rangeOf, vectorsHead } from "../../models/documents/rows.ts";
-import { floatsIn } from "../../mql/vector-value.ts";
+import { decodeFloat32s } from "../../mql/vector-value.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { SLICE_MS } from "./step-reader.ts";
@@ -120,7 +120,7 @@ export class VectorIndexCache {
       let count = 0;
       for (const [row, value] of snapshot.range(start, end)) {
         const idKey: Key = row.slice(HEAD_BYTES);
-        this.#apply(entry, { idKey, vector: floatsIn(value) });
+        this.#apply(entry, { idKey, vector: decodeFloat32s(value) });
         if (++count % STEP_ROWS !== 0 || clock.monotonic() - began < SLICE_MS) continue;
         if (entry.image === undefined || this.#entries.get(indexId) !== entry) break;
         await new Promise<void>((resolve) => clock.soon(resolve));

@@ -4,7 +4,13 @@
  * changed meanwhile.
  */
 import type { Validator } from "../../models/documents/validator.ts";
-import { attempt, ATTEMPT_WORK, resumed, unfinished, withPauses } from "../../mql/pauses.ts";
+import {
+  tryWithoutPausing,
+  ATTEMPT_WORK_MAX,
+  computeInSlices,
+  unfinished,
+  withPauses,
+} from "../../mql/pauses.ts";
 import type { ChangedDocument, Update } from "../../mql/update/update.ts";
 import type { DocumentSelection } from "./selection.ts";
 import { CONTENDED_DOCUMENT_WORK_MAX, runInTimeSlices } from "./slow-values.ts";
@@ -13,7 +19,7 @@ import type { PausingParts } from "./slow-values.ts";
 /** The number of concurrent changes after which a document counts as contended. */
 const UNCONTENDED_TRIES = 3;
 /** The work units that the expressions of one operation may use. */
-export const OPERATION_WORK_MAX = 4 * ATTEMPT_WORK;
+export const OPERATION_WORK_MAX = 4 * ATTEMPT_WORK_MAX;
 
 /** A document that matches the write's filter. */
 export interface MatchedDocument {
@@ -75,8 +81,11 @@ export class PausableEvaluator<T> {
       this.#tries = 0;
       return known.verdict;
     }
-    const workMax = this.#tries < UNCONTENDED_TRIES ? ATTEMPT_WORK : CONTENDED_DOCUMENT_WORK_MAX;
-    const verdict = withPauses(this.#parts.memory, () => attempt(judge, document, workMax));
+    const workMax =
+      this.#tries < UNCONTENDED_TRIES ? ATTEMPT_WORK_MAX : CONTENDED_DOCUMENT_WORK_MAX;
+    const verdict = withPauses(this.#parts.memory, () =>
+      tryWithoutPausing(judge, document, workMax),
+    );
     if (verdict === unfinished) this.#slow = { document, judge };
     else this.#tries = 0;
     return verdict;
@@ -89,7 +98,7 @@ export class PausableEvaluator<T> {
     this.#slow = undefined;
     this.#tries++;
     const limits = { check, deadline: this.#deadline };
-    const verdict = await runInTimeSlices(resumed(judge, document), this.#parts, limits);
+    const verdict = await runInTimeSlices(computeInSlices(judge, document), this.#parts, limits);
     this.#known = { document, verdict };
   }
 }

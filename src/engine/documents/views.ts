@@ -5,7 +5,7 @@
 import { areEqual } from "../../bson/compare.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { readDocument } from "../../bson/read.ts";
-import { fullCollation } from "../../mql/full-collation.ts";
+import { withCollationDefaults } from "../../mql/full-collation.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
 import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -73,7 +73,10 @@ export function expandView(
 ): AggregateRequest {
   if (pipeline === undefined) return request;
   const asked = request.collation;
-  if (asked !== undefined && !areEqual(fullCollation(asked), fullCollation(collation))) {
+  if (
+    asked !== undefined &&
+    !areEqual(withCollationDefaults(asked), withCollationDefaults(collation))
+  ) {
     throw mqlError("OptionNotSupportedOnView", "Cannot override a view's default collation");
   }
   const stages = [...pipeline, ...request.pipeline];

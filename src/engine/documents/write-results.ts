@@ -10,12 +10,12 @@ import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { compileExpression } from "../../mql/expression/compile-expression.ts";
-import { fieldOf, valuesOf } from "../../mql/mql-document.ts";
+import { topLevelValue, toDecoded } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { pausing, unfinished } from "../../mql/pauses.ts";
+import { computeWithPauses, unfinished } from "../../mql/pauses.ts";
 import type { PipelineEnd } from "../../mql/pipeline/pipeline.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
-import type { Working } from "../../mql/steps.ts";
+import type { Pausable } from "../../mql/steps.ts";
 import { compileUpdate } from "../../mql/update/compile-update.ts";
 import type { ChangedDocument } from "../../mql/update/update.ts";
 import { built } from "../../models/documents/bucket.ts";
@@ -198,11 +198,12 @@ class OutWriter implements ResultWriter {
     });
   }
 
-  *#validating(documents: readonly Buffer[]): Working<void> {
+  *#validating(documents: readonly Buffer[]): Pausable<void> {
     const { parts, skipsValidator } = this.#target;
     const validator = validatorOf(this.#find(parts.shard.tip), skipsValidator);
     if (validator === undefined) return;
-    for (const document of documents) yield* pausing((each) => validator.prepare(each), document);
+    for (const document of documents)
+      yield* computeWithPauses((each) => validator.prepare(each), document);
   }
 
   end(): void {
@@ -337,7 +338,7 @@ class MergeWriter implements ResultWriter {
     if (merged === undefined) return true;
     if (replaced === undefined) {
       writer.insert(merged.document);
-      this.#target.newIds?.check(merged.document, fieldOf(source.given, "_id") === undefined);
+      this.#target.newIds?.check(merged.document, topLevelValue(source.given, "_id") === undefined);
     } else writer.replace(replaced, merged.document, merged.description);
     return true;
   }
@@ -345,7 +346,7 @@ class MergeWriter implements ResultWriter {
   #filterFor(document: Buffer): BsonDocument {
     const filter = new Map<string, BsonValue>();
     for (const path of this.#on) {
-      let value: BsonValue | undefined = valuesOf(document);
+      let value: BsonValue | undefined = toDecoded(document);
       for (const name of path.split(".")) value = isDocument(value) ? value.get(name) : undefined;
       if (value === undefined || value === null || isArray(value)) {
         const text =
@@ -369,10 +370,10 @@ class MergeWriter implements ResultWriter {
     const action = this.#argument.get("whenMatched") ?? "merge";
     if (action === "keepExisting") return undefined;
     if (action === "fail") return { document };
-    const id = fieldOf(old, "_id") as BsonValue;
+    const id = topLevelValue(old, "_id") as BsonValue;
     if (isArray(action)) {
       const { environment } = this.#target;
-      const own = { ...this.#variables(document), new: valuesOf(document) };
+      const own = { ...this.#variables(document), new: toDecoded(document) };
       const variables = new Map([...(environment.variables ?? []), ...Object.entries(own)]);
       const update = compileUpdate(action as BsonArray, {
         ...environment,
@@ -381,10 +382,10 @@ class MergeWriter implements ResultWriter {
       });
       return update.apply(old);
     }
-    const ownId = fieldOf(given, "_id");
+    const ownId = topLevelValue(given, "_id");
     if (ownId !== undefined && !areEqual(ownId, id)) throw mqlError("ImmutableField", changedId);
-    const base = action === "replace" ? new Map<string, BsonValue>() : valuesOf(old);
-    const merged = new Map([["_id", id] as const, ...base, ...valuesOf(document)]);
+    const base = action === "replace" ? new Map<string, BsonValue>() : toDecoded(old);
+    const merged = new Map([["_id", id] as const, ...base, ...toDecoded(document)]);
     merged.set("_id", id);
     return { document: encodeDocument(merged) };
   }

@@ -5,7 +5,7 @@ import * as fc from "fast-check";
 import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { rounds } from "../../../test/support/torture.ts";
-import { resultsOf } from "../../mql/steps.ts";
+import { resultsWithoutPauses } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { BucketWriter, idKeyOf } from "./bucket-writer.ts";
 import { EXTRA_REMOVALS_MAX, inInsertionOrder } from "./capped.ts";
@@ -60,7 +60,7 @@ test("a capped bucket has the newest documents that fit, in the order of inserti
         for (const each of operation) apply(writer, encoded({ ...each.document }), each.isDelete);
       });
       const ids = (reverse: boolean) => {
-        return [...resultsOf(inInsertionOrder(shard.tip, capped.id, reverse))];
+        return [...resultsWithoutPauses(inInsertionOrder(shard.tip, capped.id, reverse))];
       };
       assert.deepEqual([ids(false), ids(true).toReversed()], [list.map(idKeyOf), ids(false)]);
       assert.deepEqual(figuresOf(shard.tip, capped.id), { documents: list.length, bytes: bytes() });

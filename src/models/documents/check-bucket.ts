@@ -4,7 +4,7 @@
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
-import { pausing } from "../../mql/pauses.ts";
+import { computeWithPauses } from "../../mql/pauses.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { rulesOf } from "./bucket-rules.ts";
@@ -62,7 +62,8 @@ export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheck>
     bytes += document.length;
     const idKey = row.slice(HEAD_BYTES);
     if (idKeyOf(document) !== idKey) misplaced++;
-    if (rules.validator && !(yield* pausing(rules.validator.matches, document))) invalid++;
+    if (rules.validator && !(yield* computeWithPauses(rules.validator.matches, document)))
+      invalid++;
     for (const each of expected) lookForEntries(view, each, { document, idKey });
   }
   const indexes: IndexCheck[] = [];

@@ -3,7 +3,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
-import { fullCollation } from "../../mql/full-collation.ts";
+import { withCollationDefaults } from "../../mql/full-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { showValue } from "../../mql/show-value.ts";
 import { directionOf, fieldsOf } from "./bucket.ts";
@@ -152,7 +152,7 @@ function checkExpiry(key: BsonDocument, seconds: number): void {
 
 function checkTextCollation(collation: BsonDocument | undefined): void {
   if (collation === undefined) return;
-  const shown = showValue(fullCollation(collation), SHOWN_MAX);
+  const shown = showValue(withCollationDefaults(collation), SHOWN_MAX);
   throw mqlError("CannotCreateIndex", `Index type 'text' does not support collation: ${shown}`);
 }
 

@@ -6,7 +6,7 @@
  *   entry   length of the fields u16, length of the id key u16, the row key
  */
 import type { Key } from "../../base/key.ts";
-import type { Working } from "../../mql/steps.ts";
+import type { Pausable } from "../../mql/steps.ts";
 
 const LENGTHS_BYTES = 4;
 const FIRST_BYTES = 16 * 1024;
@@ -75,7 +75,7 @@ export class EntryBatch {
   }
 
   /** Sorts the entries. Call it after the last add() and before the first take(). */
-  sort(): Working<void> {
+  sort(): Pausable<void> {
     const offsets = this.#offsets.subarray(0, this.#count);
     return new RadixSort(this.#bytes, offsets, LENGTHS_BYTES + this.#head.length).run();
   }
@@ -111,7 +111,7 @@ class RadixSort {
     this.#digits = new Uint16Array(offsets.length);
   }
 
-  *run(): Working<void> {
+  *run(): Pausable<void> {
     const parts: Part[] = [{ start: 0, end: this.#offsets.length, depth: 0 }];
     let work = 0;
     for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
@@ -125,7 +125,7 @@ class RadixSort {
     }
   }
 
-  *#sortByDigit(part: Part, parts: Part[]): Working<void> {
+  *#sortByDigit(part: Part, parts: Part[]): Pausable<void> {
     const { start, end, depth } = part;
     this.#places.fill(0);
     for (let from = start; from < end; from += STEP_ENTRIES) {

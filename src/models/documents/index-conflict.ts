@@ -3,7 +3,7 @@
  */
 import { areEqual } from "../../bson/compare.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { fullCollation } from "../../mql/full-collation.ts";
+import { withCollationDefaults } from "../../mql/full-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../mql/mql-error.ts";
 import { showValue } from "../../mql/show-value.ts";
@@ -93,7 +93,7 @@ function shown(index: NewIndex): string {
     partialFilterExpression: index.partialFilter,
     sparse: index.isSparse || undefined,
     expireAfterSeconds: index.expireAfterSeconds,
-    collation: fullCollation(index.collation),
+    collation: withCollationDefaults(index.collation),
     ...Object.fromEntries(index.others ?? []),
   };
   const specification: BsonDocument = new Map(

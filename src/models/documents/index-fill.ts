@@ -14,7 +14,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { keyToBytes, keyU32 } from "../../base/key.ts";
-import type { Working } from "../../mql/steps.ts";
+import type { Pausable } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { idKeyOf } from "./bucket-writer.ts";
@@ -69,7 +69,7 @@ export class IndexFill {
   readonly #readsMax: number;
   #lastRead: Key | undefined;
   #isReading = true;
-  #sorting: Working<void> | undefined;
+  #sorting: Pausable<void> | undefined;
   #isLast = false;
   #isWriting = false;
   #isDone = false;

@@ -9,21 +9,21 @@ import type { BsonValue } from "../../bson/types.ts";
 import { FieldReader } from "../../mql/expression/field-reader.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
-import { CheckBudget, checkGeometry } from "../../mql/filter/geo/check-geometry.ts";
+import { ValidationBudget, checkGeometry } from "../../mql/filter/geo/check-geometry.ts";
 import {
-  decoded,
-  Encoded,
-  fieldOf,
+  decodeGeoValue,
+  EncodedGeoValue,
+  geoFieldOf,
   geoValueAt,
-  isList,
-  isObject,
-  partsOf,
-  showPlace,
+  isGeoArray,
+  isGeoDocument,
+  geoChildrenOf,
+  showGeoValue,
 } from "../../mql/filter/geo/geo-value.ts";
 import type { GeoValue } from "../../mql/filter/geo/geo-value.ts";
-import { isStrict } from "../../mql/filter/geo/geometry.ts";
-import { coordinateOf, isOnEarth, legacyPlace } from "../../mql/filter/geo/place.ts";
-import type { Interval } from "../../mql/filter/geo/plane-cells.ts";
+import { hasStrictWinding } from "../../mql/filter/geo/geometry.ts";
+import { coordinateOf, isValidLngLat, legacyCoordinates } from "../../mql/filter/geo/place.ts";
+import type { CoordinateRange } from "../../mql/filter/geo/plane-cells.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Index } from "./bucket.ts";
 import { planeInterval } from "./search-definition.ts";
@@ -54,7 +54,11 @@ export class PlaceCheck {
         const partial = partialFilter && compileFilter(partialFilter, { now: 0 });
         if (kind === "2dsphere") return new PlaceCheck(path, checkOnSphere, partial);
         const interval = planeInterval(others);
-        return new PlaceCheck(path, (value) => checkOnPlane(decoded(value), interval), partial);
+        return new PlaceCheck(
+          path,
+          (value) => checkOnPlane(decodeGeoValue(value), interval),
+          partial,
+        );
       });
     });
   }
@@ -73,7 +77,7 @@ export class PlaceCheck {
     } catch (error) {
       if (wasIndexed && isUnchanged(value, this.#read(before))) return;
       const reason = isError(error) ? error.message : String(error);
-      const shown = showPlace(geoValueAt(document, bsonTypes.document, 0));
+      const shown = showGeoValue(geoValueAt(document, bsonTypes.document, 0));
       if (error instanceof PlaneError) {
         throw mqlError(error.code, `${reason} :: caused by :: ${shown}`);
       }
@@ -84,17 +88,17 @@ export class PlaceCheck {
   /** Reads the indexed field. A large shape is not decoded unless its path crosses an array. */
   #read(document: Buffer): GeoValue | undefined {
     const whole = { bytes: document, type: bsonTypes.document, at: 0, end: document.length };
-    let value: GeoValue | undefined = new Encoded(whole);
+    let value: GeoValue | undefined = new EncodedGeoValue(whole);
     for (const name of this.#names) {
-      if (isList(value)) return this.#reader.read(document);
-      value = fieldOf(value, name);
+      if (isGeoArray(value)) return this.#reader.read(document);
+      value = geoFieldOf(value, name);
     }
     return value;
   }
 }
 
 function isUnchanged(value: GeoValue, before: GeoValue | undefined): boolean {
-  return before !== undefined && areEqual(decoded(value), decoded(before));
+  return before !== undefined && areEqual(decodeGeoValue(value), decodeGeoValue(before));
 }
 
 class PlaneError extends Error {
@@ -111,24 +115,24 @@ function isEmpty(value: BsonValue): boolean {
   return isDocument(value) ? value.size === 0 : isArray(value) && value.length === 0;
 }
 
-function checkOnSphere(value: GeoValue, budget = new CheckBudget()): void {
-  if (!(value instanceof Encoded) && isEmpty(value)) return;
-  const [first] = partsOf(value);
-  if (isList(value) && coordinateOf(first) === undefined) {
-    for (const each of partsOf(value)) checkOnSphere(each, budget);
-  } else if (typeof fieldOf(value, "type") === "string") {
+function checkOnSphere(value: GeoValue, budget = new ValidationBudget()): void {
+  if (!(value instanceof EncodedGeoValue) && isEmpty(value)) return;
+  const [first] = geoChildrenOf(value);
+  if (isGeoArray(value) && coordinateOf(first) === undefined) {
+    for (const each of geoChildrenOf(value)) checkOnSphere(each, budget);
+  } else if (typeof geoFieldOf(value, "type") === "string") {
     checkGeometry(value, budget);
-    if (isStrict(value)) throw new Error("can't index geometry with strict winding order");
-  } else if (isObject(value) || isList(value)) {
-    const place = legacyPlace(value);
+    if (hasStrictWinding(value)) throw new Error("can't index geometry with strict winding order");
+  } else if (isGeoDocument(value) || isGeoArray(value)) {
+    const place = legacyCoordinates(value);
     if (place === undefined) throw new Error("Point must only contain numeric elements");
-    if (!isOnEarth(place)) {
+    if (!isValidLngLat(place)) {
       throw new Error(`Longitude/latitude is out of bounds, lng: ${place.x} lat: ${place.y}`);
     }
-  } else throw new Error(`geo element must be an array or object: ${showPlace(value)}`);
+  } else throw new Error(`geo element must be an array or object: ${showGeoValue(value)}`);
 }
 
-function checkOnPlane(value: BsonValue, { min, max }: Interval): void {
+function checkOnPlane(value: BsonValue, { min, max }: CoordinateRange): void {
   if (isEmpty(value) || !(isDocument(value) || isArray(value))) return;
   const parts: readonly BsonValue[] = isDocument(value) ? [...value.values()] : value;
   if (isArray(value) && !isNumeric(value[0])) {
@@ -136,7 +140,7 @@ function checkOnPlane(value: BsonValue, { min, max }: Interval): void {
     return;
   }
   if (parts.length < 2) throw new PlaneError(13068, "geo field only has 1 element");
-  const place = legacyPlace(value);
+  const place = legacyCoordinates(value);
   if (place === undefined) {
     throw new PlaneError(16804, "location object expected, location array not in correct format");
   }

@@ -6,7 +6,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { filterOf } from "../../mql/filter/compile-filter.ts";
+import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import { sameBytes } from "../../shard/read-refresh.ts";
@@ -60,7 +60,7 @@ function idKeyInEntry(key: Key, { before, after }: QueryStates): Key | undefined
 function quickTestOf(filter: Filter | undefined): (document: Buffer) => boolean | undefined {
   if (filter === undefined) return () => true;
   const isWhole = !isCostly(filter.node);
-  const checked = isWhole ? filter : filterOf(cheapPart(filter.node), { now: 0 });
+  const checked = isWhole ? filter : compileFilterNode(cheapPart(filter.node), { now: 0 });
   return (document) => {
     try {
       return checked.matches(document) && (isWhole || undefined);

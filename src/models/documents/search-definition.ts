@@ -2,7 +2,7 @@
 import { toDouble } from "../../bson/arithmetic.ts";
 import { isNumeric } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import type { Interval } from "../../mql/filter/geo/plane-cells.ts";
+import type { CoordinateRange } from "../../mql/filter/geo/plane-cells.ts";
 import type { GeoIndex, SearchIndexes } from "../../mql/filter/search-indexes.ts";
 import { TextIndex } from "../../mql/filter/text/text-index.ts";
 import type { Index } from "./bucket.ts";
@@ -43,7 +43,7 @@ export function geoIndexesOf({ key }: Index): readonly GeoIndex[] {
 }
 
 /** Returns the range of coordinates that a 2d index with these options accepts. */
-export function planeInterval(others: BsonDocument | undefined): Interval {
+export function planeInterval(others: BsonDocument | undefined): CoordinateRange {
   const bound = (name: string, usual: number): number => {
     const value = others?.get(name);
     return isNumeric(value) ? toDouble(value) : usual;

@@ -8,7 +8,7 @@ import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
 import type { Mismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
-import { fieldOf } from "../../mql/mql-document.ts";
+import { topLevelValue } from "../../mql/mql-document.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
 import type { Bucket } from "./bucket.ts";
 
@@ -46,7 +46,7 @@ export class Validator {
     const outcome = prepared === undefined ? this.#evaluate(document, before) : prepared;
     if (outcome === null) return;
     if (isError(outcome)) throw outcome;
-    const id = fieldOf(document, "_id") as BsonValue;
+    const id = topLevelValue(document, "_id") as BsonValue;
     const errInfo = new Map([
       ["failingDocumentId", id],
       ["details", outcome.details],

@@ -7,10 +7,10 @@ import { compareKeys } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { findElement } from "../../bson/read.ts";
-import { pausing } from "../pauses.ts";
-import { isTurnAfter } from "../pipeline/stage.ts";
+import { computeWithPauses } from "../pauses.ts";
+import { shouldPauseAfter } from "../pipeline/stage.ts";
 import type { SortKey, SortOrder } from "../sort-order.ts";
-import type { Steps, Working } from "../steps.ts";
+import type { Steps, Pausable } from "../steps.ts";
 
 type Part = Iterator<Buffer | undefined>;
 
@@ -38,7 +38,7 @@ const idName = Buffer.from("_id");
  */
 const ID_BYTES_MAX = 1024;
 
-export function* mergeParts(
+export function* mergeShardResults(
   parts: readonly Steps<Buffer>[],
   { order, isReversed = false }: MergeOrder,
 ): Steps<Buffer> {
@@ -46,14 +46,14 @@ export function* mergeParts(
   const heads = new Heap<Head>((a, b) => {
     return (order?.compare(a.key, b.key) || sign * compareKeys(a.id, b.id)) < 0;
   });
-  function* advance(part: Part): Working<void> {
+  function* advance(part: Part): Pausable<void> {
     let step = part.next();
     for (; step.done !== true && step.value === undefined; step = part.next()) yield undefined;
     if (step.done === true) return;
     const document = step.value as Buffer;
-    const key = order === undefined ? [] : yield* pausing(order.keyOf, document);
+    const key = order === undefined ? [] : yield* computeWithPauses(order.keyOf, document);
     heads.push({ part, document, key, id: idOf(document) });
-    if (isTurnAfter(document)) yield undefined;
+    if (shouldPauseAfter(document)) yield undefined;
   }
   const open = parts.map((part) => part[Symbol.iterator]());
   try {

@@ -17,7 +17,7 @@ import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import type { Collation } from "../collation.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import { mqlError } from "../mql-error.ts";
-import { fieldPath } from "../pipeline/field-path.ts";
+import { parseFieldPath } from "../pipeline/field-path.ts";
 import { showValue } from "../show-value.ts";
 
 /** The maximum number of fields in a shard key, which is the same as for an index. */
@@ -43,7 +43,7 @@ export class ShardKey {
     }
     this.#spec = spec;
     this.paths = [...spec.keys()];
-    this.#names = this.paths.map((path) => fieldPath(path).map((name) => Buffer.from(name)));
+    this.#names = this.paths.map((path) => parseFieldPath(path).map((name) => Buffer.from(name)));
   }
 
   /**

@@ -9,21 +9,21 @@ import { compileProjection } from "../compile-projection.ts";
 import { compileSort } from "../compile-sort.ts";
 import { compileFilter } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
-import { eachDocument } from "../pipeline/each-document.ts";
-import { topOf } from "../pipeline/filter-fields.ts";
+import { mapDocuments } from "../pipeline/each-document.ts";
+import { topLevelName } from "../pipeline/filter-fields.ts";
 import type { QueryContext } from "../query-context.ts";
-import { sliced } from "../steps.ts";
+import { skipAndLimit } from "../steps.ts";
 import type { Steps } from "../steps.ts";
-import { mergeParts } from "./merge-parts.ts";
+import { mergeShardResults } from "./merge-parts.ts";
 
-export interface FindPart {
+export interface ShardFindRequest {
   readonly filter?: BsonDocument | undefined;
   readonly sort?: BsonDocument | undefined;
   readonly projection?: BsonDocument | undefined;
   readonly limit?: number | undefined;
 }
 
-export interface WholeFind extends FindPart {
+export interface FullFindRequest extends ShardFindRequest {
   readonly skip?: number | undefined;
   /** The only top-level fields that the caller reads. This is an alternative to `projection`. */
   readonly fields?: ReadonlySet<string> | undefined;
@@ -31,7 +31,7 @@ export interface WholeFind extends FindPart {
 
 export interface SplitFind {
   /** The request for each shard. */
-  readonly part: FindPart;
+  readonly part: ShardFindRequest;
   /** The parsed filter, from which ShardKey.slotsOf() selects the slots to query. */
   readonly filter: FilterNode;
   readonly merge: (parts: readonly Steps<Buffer>[]) => Steps<Buffer>;
@@ -39,7 +39,7 @@ export interface SplitFind {
 
 const byDistance = documentOf({ distance: documentOf({ $meta: "geoNearDistance" }) });
 
-export function splitFind(find: WholeFind, query: QueryContext): SplitFind {
+export function splitFind(find: FullFindRequest, query: QueryContext): SplitFind {
   const { skip = 0, limit, fields } = find;
   const filter = compileFilter(find.filter ?? new Map(), query);
   const context = { ...query, filter };
@@ -61,9 +61,9 @@ export function splitFind(find: WholeFind, query: QueryContext): SplitFind {
     },
     filter: filter.node,
     merge: (parts) => {
-      const documents = sliced(mergeParts(parts, { order, isReversed }), skip, limit);
+      const documents = skipAndLimit(mergeShardResults(parts, { order, isReversed }), skip, limit);
       if (projection === undefined || isPushed) return documents;
-      return eachDocument(documents, (document) => projection.apply(document));
+      return mapDocuments(documents, (document) => projection.apply(document));
     },
   };
 }
@@ -76,7 +76,7 @@ function projectionOf(
   fields: ReadonlySet<string>,
   sort: BsonDocument = new Map(),
 ): BsonDocument | undefined {
-  const names = ["_id", ...fields, ...Array.from(sort.keys(), topOf)];
+  const names = ["_id", ...fields, ...Array.from(sort.keys(), topLevelName)];
   const hasMetadata = [...sort.values()].some(isDocument);
   if (hasMetadata || names.some((name) => /^$|^\$|[.\0]/.test(name))) return undefined;
   return new Map(names.map((name) => [name, 1]));

@@ -11,10 +11,10 @@ import { documentOf } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileFilter } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
-import { bytesOf } from "../mql-document.ts";
+import { toEncoded } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { compilePipeline } from "../pipeline/compile-pipeline.ts";
-import { hasText } from "../pipeline/filter-fields.ts";
+import { hasTextSearch } from "../pipeline/filter-fields.ts";
 import { parseStages } from "../pipeline/parse-stages.ts";
 import type { Pipeline, PipelineEnd, PipelineSources } from "../pipeline/pipeline.ts";
 import { scoredDocument } from "../pipeline/stages/vector-search.ts";
@@ -22,13 +22,13 @@ import type { QueryContext } from "../query-context.ts";
 import type { Steps } from "../steps.ts";
 import { partialGroup } from "./partial-group.ts";
 import { splitFind } from "./split-find.ts";
-import type { FindPart, WholeFind } from "./split-find.ts";
+import type { ShardFindRequest, FullFindRequest } from "./split-find.ts";
 
 type Parts = readonly Steps<Buffer>[];
 
 export interface SplitPipeline {
   /** The request for each shard. */
-  readonly part: FindPart | { readonly pipeline: BsonArray };
+  readonly part: ShardFindRequest | { readonly pipeline: BsonArray };
   /** The parsed filter, from which ShardKey.slotsOf() selects the slots to query. */
   readonly filter: FilterNode;
   readonly end: PipelineEnd | undefined;
@@ -63,7 +63,7 @@ export function splitPipeline(stages: BsonArray, context: QueryContext): SplitPi
     end,
     filter: compileFilter(filter, context).node,
     *merge(parts, sources) {
-      for (const document of rest.run(input(parts), sources)) yield document && bytesOf(document);
+      for (const document of rest.run(input(parts), sources)) yield document && toEncoded(document);
     },
   };
 }
@@ -82,18 +82,18 @@ function splitStages(stages: BsonArray, whole: Pipeline, context: QueryContext):
   const matched = first.findLastIndex(({ name }) => name === "$match") + 1;
   const count = next?.name === "$sort" ? dependent : matched;
   // The text score is recomputed after the merge, which requires the unchanged document.
-  const isScored = first[0]?.name === "$match" && hasText(first[0].argument);
+  const isScored = first[0]?.name === "$match" && hasTextSearch(first[0].argument);
   if (isScored || first.slice(0, count).every(({ name }) => name === "$match")) {
-    const start = whole.start as WholeFind;
+    const start = whole.start as FullFindRequest;
     const { part, merge } = splitFind(isScored ? { ...start, fields: undefined } : start, context);
     return { part, input: merge, rest: whole };
   }
   const rest = compilePipeline(stages.slice(count), context);
-  const { part, merge } = splitFind(rest.start as WholeFind, context);
+  const { part, merge } = splitFind(rest.start as FullFindRequest, context);
   return { part: { pipeline: [...stages.slice(0, count), ...stagesOf(part)] }, input: merge, rest };
 }
 
-function stagesOf({ filter, sort, limit, projection }: FindPart): BsonArray {
+function stagesOf({ filter, sort, limit, projection }: ShardFindRequest): BsonArray {
   const all = documentOf({ $match: filter, $sort: sort, $limit: limit, $project: projection });
   return Array.from(all, (stage) => new Map([stage]));
 }

@@ -11,7 +11,7 @@ import type { ValueAccumulator } from "./value-accumulators.ts";
  * An accumulator compiled with its argument and shared by all groups. It needs only the value of
  * `input` from each document, so that value can be computed with pauses and spilled to disk.
  */
-export interface AccumulatorRule {
+export interface CompiledAccumulator {
   readonly input: Expression;
   /**
    * Creates the state of one group. `key` is the group key: null if its value is missing, or

@@ -1,9 +1,9 @@
 import { test } from "node:test";
-import { checkGroups } from "./test-groups.ts";
+import { checkAccumulatorCases } from "./test-groups.ts";
 
 test("$min, $max, $first, $last, $push and $addToSet", () => {
   const mixed = '[{"a": null}, {"a": 3}, {"a": "x"}, {"a": 3.0}, {}]';
-  checkGroups([
+  checkAccumulatorCases([
     ['{"$min": "$a"}', mixed, "3"],
     ['{"$max": "$a"}', mixed, '"x"'],
     ['{"$min": "$nope"}', mixed, "null"],
@@ -19,7 +19,7 @@ test("$first and $firstN compute only what they need", () => {
   const documents = '[{"a": "x,y"}, {"a": "z"}, {"a": 5}]';
   const text = "$split requires an expression that evaluates to a string as a first argument";
   const refusal = `40085 ${text}, found: int`;
-  checkGroups([
+  checkAccumulatorCases([
     [`{"$first": ${words}}`, documents, '["x", "y"]'],
     [`{"$firstN": {"n": 2, "input": ${words}}}`, documents, '[["x", "y"], ["z"]]'],
     [`{"$firstN": {"n": 3, "input": ${words}}}`, documents, refusal],
@@ -29,7 +29,7 @@ test("$first and $firstN compute only what they need", () => {
 });
 
 test("$mergeObjects merges the documents of a group", () => {
-  checkGroups([
+  checkAccumulatorCases([
     [
       '{"$mergeObjects": "$a"}',
       '[{"a": {"x": 1, "y": 1}}, {}, {"a": {"x": 2}}]',

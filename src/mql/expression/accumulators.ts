@@ -3,13 +3,13 @@ import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
-import type { AccumulatorRule } from "./accumulator.ts";
-import { chosenRule } from "./chosen-accumulators.ts";
-import { compileExpression, scopeOf } from "./compile-expression.ts";
-import { countParameters, groupCount } from "./element-count.ts";
-import { parametersOf } from "./operator.ts";
-import { Percentile, percentileRule } from "./percentile.ts";
-import { numberedAccumulators, valueAccumulators } from "./value-accumulators.ts";
+import type { CompiledAccumulator } from "./accumulator.ts";
+import { compileTopOrBottom } from "./chosen-accumulators.ts";
+import { compileExpression, createRootScope } from "./compile-expression.ts";
+import { elementCountParameters, compileCountPerGroup } from "./element-count.ts";
+import { parseParameters } from "./operator.ts";
+import { PercentileAccumulator, parsePercentileSpec } from "./percentile.ts";
+import { nValueAccumulators, valueAccumulators } from "./value-accumulators.ts";
 import type { ValueAccumulator } from "./value-accumulators.ts";
 
 /** Throws an mqlError if the accumulator is unknown or its argument is invalid. */
@@ -17,22 +17,26 @@ export function compileAccumulator(
   name: string,
   argument: BsonValue,
   context: QueryContext,
-): AccumulatorRule {
+): CompiledAccumulator {
   if (isArray(argument)) throw mqlError(40237, `The ${name} accumulator is a unary operator`);
   const { collation } = context;
   const create = valueAccumulators.get(name);
   if (create !== undefined) return ruleOf(argument, context, () => create(collation));
-  const createNumbered = numberedAccumulators.get(name);
+  const createNumbered = nValueAccumulators.get(name);
   if (createNumbered !== undefined) {
-    const given = parametersOf(argument, { name, scope: scopeOf(context) }, countParameters);
-    const countOf = groupCount(compileExpression(given.get("n") as BsonValue, context));
+    const given = parseParameters(
+      argument,
+      { name, scope: createRootScope(context) },
+      elementCountParameters,
+    );
+    const countOf = compileCountPerGroup(compileExpression(given.get("n") as BsonValue, context));
     const input = given.get("input") as BsonValue;
     return ruleOf(input, context, (key) => createNumbered(countOf(key), collation));
   }
   return otherRule(name, argument, context);
 }
 
-function otherRule(name: string, argument: BsonValue, context: QueryContext): AccumulatorRule {
+function otherRule(name: string, argument: BsonValue, context: QueryContext): CompiledAccumulator {
   switch (name) {
     case "$count":
       if (isDocument(argument) && argument.size === 0) {
@@ -41,14 +45,14 @@ function otherRule(name: string, argument: BsonValue, context: QueryContext): Ac
       throw mqlError("FailedToParse", "$count takes no arguments, i.e. $count:{}");
     case "$median":
     case "$percentile": {
-      const rule = percentileRule(name, argument, scopeOf(context));
-      return ruleOf(rule.input, context, () => new Percentile(rule));
+      const rule = parsePercentileSpec(name, argument, createRootScope(context));
+      return ruleOf(rule.input, context, () => new PercentileAccumulator(rule));
     }
     case "$top":
     case "$bottom":
     case "$topN":
     case "$bottomN":
-      return chosenRule(name, argument, context);
+      return compileTopOrBottom(name, argument, context);
     case "$accumulator": {
       const text = "$accumulator is not supported: the server runs no JavaScript";
       throw mqlError("CommandNotSupported", text);
@@ -63,6 +67,6 @@ function ruleOf(
   argument: BsonValue,
   context: QueryContext,
   create: (key: BsonValue | undefined) => ValueAccumulator,
-): AccumulatorRule {
+): CompiledAccumulator {
   return { input: compileExpression(argument, context), create };
 }

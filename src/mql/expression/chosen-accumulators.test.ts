@@ -1,11 +1,11 @@
 import { test } from "node:test";
-import { checkGroups } from "./test-groups.ts";
+import { checkAccumulatorCases } from "./test-groups.ts";
 
 test("$top, $bottom, $topN and $bottomN sort the documents", () => {
   const scores =
     '[{"p": "a", "s": 31}, {"p": "b", "s": 33}, {"p": "c", "s": 99}, {"p": "d", "s": 33}]';
   const by = '"output": ["$p", "$s"], "sortBy": {"s": -1}';
-  checkGroups([
+  checkAccumulatorCases([
     [`{"$top": {${by}}}`, scores, '["c", 99]'],
     [`{"$bottom": {${by}}}`, scores, '["a", 31]'],
     [`{"$topN": {"n": 3, ${by}}}`, scores, '[["c", 99], ["b", 33], ["d", 33]]'],

@@ -7,25 +7,25 @@ import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { compileSort } from "../compile-sort.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
-import { inFrame } from "../pauses.ts";
+import { withResumeFrame } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import { showValue } from "../show-value.ts";
 import type { SortKey } from "../sort-order.ts";
-import type { AccumulatorRule } from "./accumulator.ts";
-import { FirstByKey } from "./chosen-values.ts";
+import type { CompiledAccumulator } from "./accumulator.ts";
+import { TopNByKey } from "./chosen-values.ts";
 import { compileExpression } from "./compile-expression.ts";
-import { groupCount } from "./element-count.ts";
+import { compileCountPerGroup } from "./element-count.ts";
 
-type ChosenName = "$top" | "$bottom" | "$topN" | "$bottomN";
+type TopOrBottomName = "$top" | "$bottom" | "$topN" | "$bottomN";
 
 /** The sort key and the output value of a document. */
 type Candidate = readonly [key: BsonArray, output: BsonValue];
 
-export function chosenRule(
-  name: ChosenName,
+export function compileTopOrBottom(
+  name: TopOrBottomName,
   argument: BsonValue,
   context: QueryContext,
-): AccumulatorRule {
+): CompiledAccumulator {
   const { sortBy, output, n } = partsOf(name, argument);
   if (!isDocument(sortBy)) {
     throw mqlError(
@@ -39,7 +39,7 @@ export function chosenRule(
   const order = compileSort(sortBy, context);
   const expression = compileExpression(output, context);
   const isOne = n === undefined;
-  const countOf = isOne ? () => 1 : groupCount(compileExpression(n, context));
+  const countOf = isOne ? () => 1 : compileCountPerGroup(compileExpression(n, context));
   const isTop = name === "$top" || name === "$topN";
   // $bottom collects in reverse order, with later documents winning ties, and reverses the result
   // at the end.
@@ -47,7 +47,7 @@ export function chosenRule(
   const tops = order.fields.map(({ path }) => path.split(".")[0] as string);
   const readsAll = expression.fields === undefined || tops.includes("$meta");
   // The check runs in a frame, so that large keys are not compared again after each later pause.
-  const takes = inFrame((document: MqlDocument, chosen?: FirstByKey<SortKey>) => {
+  const takes = withResumeFrame((document: MqlDocument, chosen?: TopNByKey<SortKey>) => {
     return chosen?.takes(order.keyOf(document));
   });
   return {
@@ -60,7 +60,7 @@ export function chosenRule(
       },
     },
     create(key) {
-      const chosen = new FirstByKey(countOf(key), compare);
+      const chosen = new TopNByKey(countOf(key), compare);
       return {
         needs: (document) => takes(document, chosen) === true,
         add(candidate) {
@@ -86,7 +86,7 @@ interface Parts {
   readonly n: BsonValue | undefined;
 }
 
-function partsOf(name: ChosenName, argument: BsonValue): Parts {
+function partsOf(name: TopOrBottomName, argument: BsonValue): Parts {
   if (!isDocument(argument)) {
     const text = `specification must be an object; found ${name}`;
     throw mqlError(5788001, `${text}: ${showValue(argument)}`);

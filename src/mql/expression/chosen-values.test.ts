@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FirstByKey, LastValues } from "./chosen-values.ts";
+import { TopNByKey, LastValues } from "./chosen-values.ts";
 
-test("FirstByKey keeps the values with the smallest keys, and ties in input order", () => {
-  const chosen = new FirstByKey<number>(3, (a, b) => a - b);
+test("TopNByKey keeps the values with the smallest keys, and ties in input order", () => {
+  const chosen = new TopNByKey<number>(3, (a, b) => a - b);
   for (const [key, name] of [
     [5, "a"],
     [1, "b"],

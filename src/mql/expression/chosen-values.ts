@@ -5,16 +5,16 @@
 import { partitionPoint } from "../../base/partition-point.ts";
 import { countWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { isTurnDue } from "../pauses.ts";
-import type { Working } from "../steps.ts";
-import { bytesOfValue } from "../value-memory.ts";
-import { checkElements } from "./work.ts";
+import { shouldPause } from "../pauses.ts";
+import type { Pausable } from "../steps.ts";
+import { measureValueMemory } from "../value-memory.ts";
+import { checkElementCount } from "./work.ts";
 
 /**
  * Keeps the `count` values with the smallest keys. Ties stay in insertion order. `compare` receives
  * the new key as its first argument.
  */
-export class FirstByKey<Key> {
+export class TopNByKey<Key> {
   readonly #count: number;
   readonly #compare: (a: Key, b: Key) => number;
   readonly #keys: Key[] = [];
@@ -42,21 +42,25 @@ export class FirstByKey<Key> {
   }
 
   add(key: Key, valueOf: () => BsonValue): void {
-    if (this.takes(key)) this.#insert(this.#placeOf(key), key, valueOf());
+    if (this.takes(key)) this.#insert(this.#insertPosition(key), key, valueOf());
   }
 
   /**
    * Works like add(), but pauses, for use with a large key. `compare` compares the new key with a
    * stored key.
    */
-  *addInSteps(key: Key, value: BsonValue, compare: (other: Key) => Working<number>): Working<void> {
+  *addInSteps(
+    key: Key,
+    value: BsonValue,
+    compare: (other: Key) => Pausable<number>,
+  ): Pausable<void> {
     let low = 0;
     let high = this.#keys.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((yield* compare(this.#keys[middle] as Key)) >= 0) low = middle + 1;
       else high = middle;
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
     }
     if (low < this.#count) this.#insert(low, key, value);
   }
@@ -67,16 +71,16 @@ export class FirstByKey<Key> {
     countWork(16 + ((keys.length - place) >> 4));
     keys.splice(place, 0, key);
     values.splice(place, 0, value);
-    this.#bytes += 2 * bytesOfValue(value);
+    this.#bytes += 2 * measureValueMemory(value);
     if (keys.length <= this.#count) return;
     keys.pop();
-    this.#bytes -= 2 * bytesOfValue(values.pop());
+    this.#bytes -= 2 * measureValueMemory(values.pop());
   }
 
   /**
    * Returns the insertion position, which is after all keys that are less than or equal to `key`.
    */
-  #placeOf(key: Key): number {
+  #insertPosition(key: Key): number {
     return partitionPoint(this.#keys, (each) => this.#compare(key, each) >= 0);
   }
 }
@@ -102,13 +106,13 @@ export class LastValues {
   }
 
   add(value: BsonValue): void {
-    this.#bytes += bytesOfValue(value);
+    this.#bytes += measureValueMemory(value);
     if (this.#ring.length < this.#count) {
       this.#ring.push(value);
-      checkElements(this.#ring.length, "$lastN");
+      checkElementCount(this.#ring.length, "$lastN");
       return;
     }
-    this.#bytes -= bytesOfValue(this.#ring[this.#next]);
+    this.#bytes -= measureValueMemory(this.#ring[this.#next]);
     this.#ring[this.#next] = value;
     this.#next = (this.#next + 1) % this.#count;
   }

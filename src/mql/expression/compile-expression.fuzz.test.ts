@@ -10,7 +10,7 @@ import { expressionDocuments, expressionsOf } from "../../../test/support/expres
 import type { MqlDocument } from "../mql-document.ts";
 import { mongoCodeOf } from "../mql-error.ts";
 import { compileExpression } from "./compile-expression.ts";
-import { operators } from "./operators/operators.ts";
+import { expressionOperators } from "./operators/operators.ts";
 
 const context = {
   now: 1_700_000_000_000,
@@ -46,7 +46,7 @@ test("expressions finish quickly and give the same result for decoded and encode
 
 test("invalid arguments cause query errors", () => {
   const wrong = fc
-    .tuple(fc.constantFrom(...operators.keys()), fc.oneof(bsonValues(), bsonDocuments(2)))
+    .tuple(fc.constantFrom(...expressionOperators.keys()), fc.oneof(bsonValues(), bsonDocuments(2)))
     .map(([name, argument]) => new Map([[name, argument]]));
   fc.assert(
     fc.property(wrong, (expression) => {

@@ -1,9 +1,9 @@
 import { test } from "node:test";
-import { checkCases } from "./test-cases.ts";
+import { checkExpressionCases } from "./test-cases.ts";
 
 test("compileExpression() makes documents and arrays", () => {
   const document = '{"a": {"b": 1}}';
-  checkCases([
+  checkExpressionCases([
     ['["$a.b", "$nope", ["x"]]', document, '[1, null, ["x"]]'],
     ['{"x": "$a.b", "y": "$nope", "z": {"v": "$$REMOVE"}}', document, '{"x": 1, "z": {}}'],
     ["{}", document, "{}"],
@@ -12,7 +12,7 @@ test("compileExpression() makes documents and arrays", () => {
 });
 
 test("compileExpression() rejects invalid expressions", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$foo": 1}', "{}", "168 Unrecognized expression '$foo'"],
     ['"$$x"', "{}", "17276 Use of undefined variable: x"],
     ['"$"', "{}", "16872 '$' by itself is not a valid FieldPath"],

@@ -6,20 +6,20 @@ import { countWork } from "../../base/work-meter.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { apart, checkpoint, isResumed } from "../pauses.ts";
+import { runOutsideFrames, interruptIfOverBudget, isResumed } from "../pauses.ts";
 import { checkFieldName } from "../pipeline/field-path.ts";
 import type { QueryContext } from "../query-context.ts";
 import { showValue } from "../show-value.ts";
 import type { Expression } from "./expression.ts";
-import { combined, constant } from "./operator.ts";
+import { compositeExpression, constantExpression } from "./operator.ts";
 import type { Operator } from "./operator.ts";
-import { operators, operatorWork } from "./operators/operators.ts";
+import { expressionOperators, operatorCosts } from "./operators/operators.ts";
 import { compileReference } from "./references.ts";
-import { Scope } from "./scope.ts";
+import { ExpressionScope } from "./scope.ts";
 
 /** Throws an mqlError for an expression that is not valid. */
 export function compileExpression(value: BsonValue, context: QueryContext): Expression {
-  const scope = scopeOf(context);
+  const scope = createRootScope(context);
   let expression = scope.compile(value);
   if (expression.isImmediate === true) return expression;
   const { work } = scope;
@@ -28,16 +28,18 @@ export function compileExpression(value: BsonValue, context: QueryContext): Expr
   // Frames (see pauses.ts) slow evaluation down, so they are only added once an evaluation has to
   // pause.
   const withFrames = (): void => {
-    expression = new Scope({ query: context, compile, work, hasFrames: true }).compile(value);
+    expression = new ExpressionScope({ query: context, compile, work, hasFrames: true }).compile(
+      value,
+    );
     hasFrames = true;
   };
   return {
     isConstant: expression.isConstant,
     fields: expression.fields,
     evaluate(document, variables) {
-      if (!hasFrames && isResumed()) apart(withFrames);
+      if (!hasFrames && isResumed()) runOutsideFrames(withFrames);
       countWork(nodes);
-      checkpoint();
+      interruptIfOverBudget();
       work.begin();
       return expression.evaluate(document, variables);
     },
@@ -48,25 +50,25 @@ export function compileExpression(value: BsonValue, context: QueryContext): Expr
  * Creates a root scope for constructs that contain expressions but are not expressions, such as
  * accumulators.
  */
-export function scopeOf(context: QueryContext): Scope {
-  return new Scope({ query: context, compile });
+export function createRootScope(context: QueryContext): ExpressionScope {
+  return new ExpressionScope({ query: context, compile });
 }
 
-function compile(value: BsonValue, scope: Scope): Expression {
+function compile(value: BsonValue, scope: ExpressionScope): Expression {
   if (typeof value === "string" && value.startsWith("$")) return compileReference(value, scope);
   if (isArray(value)) return compileArray(value, scope);
-  return isDocument(value) ? compileDocument(value, scope) : constant(value);
+  return isDocument(value) ? compileDocument(value, scope) : constantExpression(value);
 }
 
 /** Compiles an array literal, in which missing values become null. */
-function compileArray(values: BsonArray, scope: Scope): Expression {
+function compileArray(values: BsonArray, scope: ExpressionScope): Expression {
   const elements = values.map((value) => scope.compile(value));
-  return combined(elements, (document, variables) => {
+  return compositeExpression(elements, (document, variables) => {
     return elements.map((element) => element.evaluate(document, variables) ?? null);
   });
 }
 
-function compileDocument(value: BsonDocument, scope: Scope): Expression {
+function compileDocument(value: BsonDocument, scope: ExpressionScope): Expression {
   const [first] = value;
   if (first?.[0].startsWith("$") === true) {
     if (value.size === 1) return compileOperator(first[0], first[1], scope);
@@ -78,7 +80,7 @@ function compileDocument(value: BsonDocument, scope: Scope): Expression {
     return [name, scope.compile(each)] as const;
   });
   const parts = fields.map(([, expression]) => expression);
-  return combined(parts, (document, variables) => {
+  return compositeExpression(parts, (document, variables) => {
     const result = new Map<string, BsonValue>();
     for (const [name, expression] of fields) {
       const each = expression.evaluate(document, variables);
@@ -95,11 +97,11 @@ function checkName(name: string): void {
   throw mqlError(16412, `FieldPath field names may not contain '.'. ${hint}`);
 }
 
-function compileOperator(name: string, argument: BsonValue, scope: Scope): Expression {
-  const operator: Operator | undefined = operators.get(name);
+function compileOperator(name: string, argument: BsonValue, scope: ExpressionScope): Expression {
+  const operator: Operator | undefined = expressionOperators.get(name);
   if (operator === undefined) {
     throw mqlError("InvalidPipelineOperator", `Unrecognized expression '${name}'`);
   }
-  scope.work.nodes += operatorWork.get(name) ?? 0;
+  scope.work.nodes += operatorCosts.get(name) ?? 0;
   return operator(argument, { name, scope });
 }

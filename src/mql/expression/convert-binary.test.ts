@@ -1,11 +1,11 @@
 import { test } from "node:test";
-import { checkCases } from "./test-cases.ts";
+import { checkExpressionCases } from "./test-cases.ts";
 
 test("$convert reads and writes binary data", () => {
   const uuid = '{"$uuid": "3b241101-e2bb-4255-8caf-4136c566a962"}';
   const hello = '{"$binary": {"base64": "aGVsbG8=", "subType": "00"}}';
   const convert = (input: string, rest: string) => `{"$convert": {"input": ${input}, ${rest}}}`;
-  checkCases([
+  checkExpressionCases([
     ['{"$toUUID": "3b241101-e2bb-4255-8caf-4136c566a962"}', "{}", uuid],
     ['{"$toString": "$v"}', `{"v": ${uuid}}`, '"3b241101-e2bb-4255-8caf-4136c566a962"'],
     [convert('"hello"', '"to": "binData", "format": "utf8"'), "{}", hello],

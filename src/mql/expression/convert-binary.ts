@@ -4,7 +4,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { conversionFailure } from "./conversion-failure.ts";
 
-export interface BinaryOptions {
+export interface BinaryConversionOptions {
   /** The subtype of the resulting binary value. The default is 0. */
   readonly subtype?: number;
   /** The encoding of the bytes in a string, one of `binaryFormats`. */
@@ -18,7 +18,10 @@ export const binaryFormats = ["auto", "base64", "base64url", "utf8", "hex", "uui
 const UUID_SUBTYPE = 4;
 const uuidPattern = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
-export function textOfBinary({ subtype, bytes }: Binary, { format }: BinaryOptions): string {
+export function binaryToString(
+  { subtype, bytes }: Binary,
+  { format }: BinaryConversionOptions,
+): string {
   if (format === undefined) {
     const text = "Format must be specified when converting from 'binData' to 'string'";
     throw mqlError(4341115, text);
@@ -45,7 +48,10 @@ function encodingOf(format: string): "base64" | "base64url" | "hex" {
 }
 
 /** Converts a value to binary data. Returns undefined if its type cannot be converted. */
-export function binaryOf(value: BsonValue, options: BinaryOptions): Binary | undefined {
+export function convertToBinary(
+  value: BsonValue,
+  options: BinaryConversionOptions,
+): Binary | undefined {
   const { subtype = 0 } = options;
   if (value instanceof Binary) {
     if (value.subtype === subtype) return value;
@@ -76,7 +82,7 @@ function bytesOfNumber(value: BsonValue): Buffer | undefined {
   return bytes;
 }
 
-function bytesIn(text: string, { format, subtype }: BinaryOptions): Buffer {
+function bytesIn(text: string, { format, subtype }: BinaryConversionOptions): Buffer {
   if (format === undefined) {
     const message = "Format must be specified when converting from 'string' to 'binData'";
     throw mqlError(4341115, message);
@@ -104,9 +110,9 @@ function bytesIn(text: string, { format, subtype }: BinaryOptions): Buffer {
  * Decodes an integer of 1, 2, 4 or 8 bytes or, if `type` is double, a floating-point number of 4 or
  * 8 bytes.
  */
-export function numberOfBinary(
+export function binaryToNumber(
   { bytes }: Binary,
-  { byteOrder = "little", type }: BinaryOptions & { readonly type: number },
+  { byteOrder = "little", type }: BinaryConversionOptions & { readonly type: number },
 ): number | bigint | Double {
   const { length } = bytes;
   const isDouble = type === 1;

@@ -1,6 +1,6 @@
 import { test } from "node:test";
-import { checkCases } from "./test-cases.ts";
-import type { Case } from "./test-cases.ts";
+import { checkExpressionCases } from "./test-cases.ts";
+import type { ExpressionCase } from "./test-cases.ts";
 
 const id = '{"$oid": "0123456789abcdef01234567"}';
 const date = '{"$date": "1970-01-01T00:00:00.123Z"}';
@@ -37,8 +37,8 @@ test("$convert and the short forms convert all pairs of types", () => {
     ['{"$timestamp": {"t": 5, "i": 1}}', "date", '{"$date": "1970-01-01T00:00:05Z"}'],
   ] as const;
   const shortForm = (type: string) => `$to${type[0]?.toUpperCase()}${type.slice(1)}`;
-  checkCases(
-    cases.flatMap(([input, type, result]): Case[] => {
+  checkExpressionCases(
+    cases.flatMap(([input, type, result]): ExpressionCase[] => {
       const document = `{"v": ${input}}`;
       return [
         [`{"$convert": {"input": "$v", "to": "${type}"}}`, document, result],
@@ -63,13 +63,13 @@ test("$convert rejects unsupported conversions unless onError is given", () => {
     ["1e10", "int"],
     ['{"$numberDouble": "NaN"}', "long"],
   ] as const;
-  checkCases(
+  checkExpressionCases(
     unsupported.map(([input, type]) => {
       const convert = `{"$convert": {"input": "$v", "to": "${type}", "onError": "no"}}`;
       return [convert, `{"v": ${input}}`, '"no"'];
     }),
   );
-  checkCases([
+  checkExpressionCases([
     ['{"$convert": {"input": "$nope", "to": "int", "onNull": "none"}}', "{}", '"none"'],
     ['{"$toInt": null}', "{}", "null"],
     ['{"$convert": {"input": 1, "to": null}}', "{}", "null"],

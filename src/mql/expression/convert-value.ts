@@ -20,13 +20,13 @@ import {
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { conversionFailure } from "./conversion-failure.ts";
-import { binaryOf, numberOfBinary, textOfBinary } from "./convert-binary.ts";
-import type { BinaryOptions } from "./convert-binary.ts";
-import { timeOf } from "./date-arguments.ts";
+import { convertToBinary, binaryToNumber, binaryToString } from "./convert-binary.ts";
+import type { BinaryConversionOptions } from "./convert-binary.ts";
+import { unixMsOfValue } from "./date-arguments.ts";
 import { parseDate } from "./parse-date.ts";
-import { textOfValue } from "./text-of-value.ts";
+import { coerceToString } from "./text-of-value.ts";
 
-export interface ConversionTarget extends BinaryOptions {
+export interface ConversionTarget extends BinaryConversionOptions {
   /** The target type, as a code from `bsonTypes`. */
   readonly type: number;
 }
@@ -43,7 +43,7 @@ export function convertValue(value: BsonValue, target: ConversionTarget): BsonVa
     case bsonTypes.objectId:
       return toObjectId(value);
     case bsonTypes.binary:
-      return binaryOf(value, target) ?? unsupported(value, target.type);
+      return convertToBinary(value, target) ?? unsupported(value, target.type);
     case bsonTypes.double:
     case bsonTypes.int32:
     case bsonTypes.int64:
@@ -61,22 +61,24 @@ function unsupported(value: BsonValue, type: number): never {
 }
 
 function toText(value: BsonValue, target: ConversionTarget): BsonValue {
-  if (value instanceof Binary) return textOfBinary(value, target);
+  if (value instanceof Binary) return binaryToString(value, target);
   if (typeof value === "boolean") return String(value);
   if (value instanceof ObjectId) return value.hex;
   const isText = typeof value === "string" || isNumeric(value) || value instanceof BsonDate;
-  return isText ? textOfValue(value) : unsupported(value, target.type);
+  return isText ? coerceToString(value) : unsupported(value, target.type);
 }
 
 function toDate(value: BsonValue): BsonDate {
   if (typeof value === "string") return new BsonDate(parseDate(value));
   if (value instanceof BsonDate) return value;
-  const time = timeOf(value);
+  const time = unixMsOfValue(value);
   if (time !== undefined) return new BsonDate(time);
   if (!isNumeric(value) || bsonTypeOf(value) === bsonTypes.int32) {
     return unsupported(value, bsonTypes.date);
   }
-  return new BsonDate(Number(cutWhole(value, (whole) => Number.isSafeInteger(Number(whole)))));
+  return new BsonDate(
+    Number(truncateToInteger(value, (whole) => Number.isSafeInteger(Number(whole)))),
+  );
 }
 
 function toObjectId(value: BsonValue): ObjectId {
@@ -101,14 +103,15 @@ function toNumber(value: BsonValue, target: ConversionTarget): BsonValue {
   if (value instanceof BsonDate && type !== bsonTypes.int32)
     return numberAs(BigInt(value.ms), type);
   if (value instanceof Binary && type !== bsonTypes.decimal128) {
-    return numberAs(numberOfBinary(value, target), type);
+    return numberAs(binaryToNumber(value, target), type);
   }
   return unsupported(value, type);
 }
 
 function numberAs(value: BsonNumber, type: number): BsonNumber {
-  if (type === bsonTypes.int32) return Number(cutWhole(value, (whole) => isInt32(Number(whole))));
-  if (type === bsonTypes.int64) return cutWhole(value, isInt64);
+  if (type === bsonTypes.int32)
+    return Number(truncateToInteger(value, (whole) => isInt32(Number(whole))));
+  if (type === bsonTypes.int64) return truncateToInteger(value, isInt64);
   if (type === bsonTypes.decimal128) {
     return value instanceof Decimal128 ? value : writeDecimal(toDecimal(value));
   }
@@ -123,7 +126,7 @@ function isFinite(value: Decimal128): boolean {
 }
 
 /** Truncates a number to an integer. Throws if the result does not fit the target type. */
-function cutWhole(value: BsonNumber, fits: (whole: bigint) => boolean): bigint {
+function truncateToInteger(value: BsonNumber, fits: (whole: bigint) => boolean): bigint {
   const double = toDouble(value);
   if (Number.isNaN(double)) {
     throw conversionFailure("Attempt to convert NaN value to integer type", "");
@@ -131,12 +134,12 @@ function cutWhole(value: BsonNumber, fits: (whole: bigint) => boolean): bigint {
   if (!Number.isFinite(double)) {
     throw conversionFailure("Attempt to convert infinity value to integer type", "");
   }
-  const whole = toExactBigInt(value) ?? cutDecimal(value, double);
+  const whole = toExactBigInt(value) ?? truncateDecimal(value, double);
   if (fits(whole)) return whole;
   throw conversionFailure("Conversion would overflow target type", "");
 }
 
-function cutDecimal(value: BsonNumber, double: number): bigint {
+function truncateDecimal(value: BsonNumber, double: number): bigint {
   if (!(value instanceof Decimal128)) return BigInt(Math.trunc(double));
   const decimal = readDecimal(value);
   if (decimal.kind !== "finite") return 0n;

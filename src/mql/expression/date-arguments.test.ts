@@ -1,16 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BsonDate, ObjectId, Timestamp } from "../../bson/types.ts";
-import { dateArgument, timeOf, unitArgument, weekdayArgument } from "./date-arguments.ts";
+import { dateArgument, unixMsOfValue, unitArgument, weekdayArgument } from "./date-arguments.ts";
 
-test("timeOf() accepts dates, timestamps and ObjectIds", () => {
-  assert.equal(timeOf(new BsonDate(5)), 5);
-  assert.equal(timeOf(new Timestamp(7, 1)), 7000);
-  assert.equal(timeOf(new ObjectId("507c7f79bcf86cd7994f6c0e")), Date.UTC(2012, 9, 15, 21, 26, 17));
+test("unixMsOfValue() accepts dates, timestamps and ObjectIds", () => {
+  assert.equal(unixMsOfValue(new BsonDate(5)), 5);
+  assert.equal(unixMsOfValue(new Timestamp(7, 1)), 7000);
+  assert.equal(
+    unixMsOfValue(new ObjectId("507c7f79bcf86cd7994f6c0e")),
+    Date.UTC(2012, 9, 15, 21, 26, 17),
+  );
   // The seconds of an ObjectId are signed.
-  assert.equal(timeOf(new ObjectId("ffffffff0000000000000000")), -1000);
-  assert.equal(timeOf("2024-01-01"), undefined);
-  assert.throws(() => timeOf(new BsonDate(9e15)), /outside of the supported range/);
+  assert.equal(unixMsOfValue(new ObjectId("ffffffff0000000000000000")), -1000);
+  assert.equal(unixMsOfValue("2024-01-01"), undefined);
+  assert.throws(() => unixMsOfValue(new BsonDate(9e15)), /outside of the supported range/);
   assert.throws(() => dateArgument("x"), /can't convert from BSON type string to Date/);
 });
 

@@ -4,21 +4,21 @@ import type { TimeZone } from "../../base/time-zone.ts";
 import { BsonDate, ObjectId, Timestamp, typeName } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
-import type { Value } from "./scope.ts";
+import type { MaybeValue } from "./scope.ts";
 import { timeZoneOf } from "./time-zone.ts";
 
 /**
  * Returns the time of a date, timestamp or ObjectId in Unix milliseconds, or undefined for other
  * types.
  */
-export function timeOf(value: Value): number | undefined {
+export function unixMsOfValue(value: MaybeValue): number | undefined {
   if (value instanceof BsonDate) return checkedTime(value.ms);
   if (value instanceof Timestamp) return value.seconds * 1000;
-  return value instanceof ObjectId ? timeOfId(value) : undefined;
+  return value instanceof ObjectId ? objectIdTime(value) : undefined;
 }
 
 /** Returns the creation time of an ObjectId in Unix milliseconds. The stored seconds are signed. */
-export function timeOfId({ hex }: ObjectId): number {
+export function objectIdTime({ hex }: ObjectId): number {
   return (Number.parseInt(hex.slice(0, 8), 16) | 0) * 1000;
 }
 
@@ -28,14 +28,14 @@ export function checkedTime(ms: number): number {
   throw mqlError("Overflow", `Date is outside of the supported range: ${ms} ms`);
 }
 
-/** Works like timeOf(), but throws for a type that has no time. */
-export function dateArgument(value: Value): number {
-  const time = timeOf(value);
+/** Works like unixMsOfValue(), but throws for a type that has no time. */
+export function dateArgument(value: MaybeValue): number {
+  const time = unixMsOfValue(value);
   if (time !== undefined) return time;
   throw mqlError(16006, `can't convert from BSON type ${typeName(value)} to Date`);
 }
 
-export function zoneArgument(value: Value): TimeZone {
+export function zoneArgument(value: MaybeValue): TimeZone {
   if (typeof value === "string") return timeZoneOf(value);
   throw mqlError(40517, `timezone must evaluate to a string, found ${typeName(value)}`);
 }
@@ -55,16 +55,16 @@ const units = [
 export type TimeUnit = (typeof units)[number];
 
 /** Returns undefined if there is no unit with this name. */
-export function unitNamed(name: string): TimeUnit | undefined {
+export function findTimeUnit(name: string): TimeUnit | undefined {
   return units.find((unit) => unit === name);
 }
 
-export function unitArgument(value: Value, operator: string): TimeUnit {
+export function unitArgument(value: MaybeValue, operator: string): TimeUnit {
   if (typeof value !== "string") {
     const text = `${operator} requires 'unit' to be a string, but got`;
     throw mqlError(5439013, `${text} ${typeName(value)}`);
   }
-  const unit = unitNamed(value);
+  const unit = findTimeUnit(value);
   if (unit !== undefined) return unit;
   const text = `${operator} parameter 'unit' value cannot be recognized as a time unit`;
   throw mqlError(5439014, `${text}: ${value}`);
@@ -73,7 +73,7 @@ export function unitArgument(value: Value, operator: string): TimeUnit {
 const weekdays = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 
 /** Parses a weekday name, which may be abbreviated as in "mon". Returns 0 for Sunday. */
-export function weekdayArgument(value: Value, operator: string): number {
+export function weekdayArgument(value: MaybeValue, operator: string): number {
   if (typeof value !== "string") {
     const text = `${operator} requires 'startOfWeek' to be a string, but got`;
     throw mqlError(5439015, `${text} ${typeName(value)}`);

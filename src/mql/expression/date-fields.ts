@@ -26,7 +26,7 @@ export interface DateFields {
  * Converts date parts to a local time in milliseconds. Out-of-range parts carry over into the next
  * larger unit.
  */
-export function localOfFields(fields: DateFields): number {
+export function localTimeFromFields(fields: DateFields): number {
   const { hour = 0, minute = 0, second = 0, millisecond = 0 } = fields;
   const clock = hour * HOUR_MS + minute * MINUTE_MS + second * SECOND_MS + millisecond;
   return daysOfFields(fields) * DAY_MS + clock;

@@ -79,7 +79,7 @@ function yearText(year: number): string {
 }
 
 /** Throws if a "%" in the format is not followed by a known specifier. */
-export function checkFormat(format: string, isKnown: (specifier: string) => boolean): void {
+export function checkDateFormat(format: string, isKnown: (specifier: string) => boolean): void {
   for (let at = format.indexOf("%"); at >= 0; at = format.indexOf("%", at + 2)) {
     const specifier = format[at + 1];
     if (specifier === undefined) {
@@ -91,7 +91,7 @@ export function checkFormat(format: string, isKnown: (specifier: string) => bool
 }
 
 export function formatTime(time: number, format: string, zone: TimeZone): string {
-  checkFormat(format, (specifier) => Object.hasOwn(specifiers, specifier));
+  checkDateFormat(format, (specifier) => Object.hasOwn(specifiers, specifier));
   const offset = zone.offsetAt(time);
   const local = time + offset;
   const moment = { local, days: localTimeToEpochDays(local), offset };

@@ -32,7 +32,7 @@ const monthsPerUnit: Partial<Record<TimeUnit, number>> = { year: 12, quarter: 3,
  * Adds `amount` units to a time. Days and longer units preserve the local time of day. A day beyond
  * the end of the resulting month is clamped to its last day.
  */
-export function addUnits(
+export function addTimeUnits(
   time: number,
   { unit, amount, zone }: { readonly unit: TimeUnit; amount: number; readonly zone: TimeZone },
 ): number {
@@ -53,7 +53,7 @@ export function addUnits(
   return localTimeToInstant(zone, local + (moved - days) * DAY_MS);
 }
 
-interface UnitOfPlace {
+interface CalendarUnit {
   readonly unit: TimeUnit;
   readonly zone: TimeZone;
   /** The first day of the week, where 0 is Sunday. */
@@ -61,9 +61,9 @@ interface UnitOfPlace {
 }
 
 /** Returns the number of unit boundaries between two times. */
-export function countUnits(
+export function countTimeUnits(
   [start, end]: readonly [number, number],
-  { unit, zone, startOfWeek }: UnitOfPlace,
+  { unit, zone, startOfWeek }: CalendarUnit,
 ): number {
   const before = zone.offsetAt(start);
   const after = zone.offsetAt(end);
@@ -81,7 +81,7 @@ export function countUnits(
  * Returns the index of the unit that contains a local time. The origin is arbitrary, so only
  * differences are meaningful.
  */
-function numberOfUnit(local: number, { unit, startOfWeek }: Omit<UnitOfPlace, "zone">): number {
+function numberOfUnit(local: number, { unit, startOfWeek }: Omit<CalendarUnit, "zone">): number {
   const days = localTimeToEpochDays(local);
   if (unit === "day") return days;
   // 1970-01-01 was a Thursday.
@@ -96,7 +96,7 @@ const REFERENCE_YEAR = 2000;
  * Returns the start of the bin that contains `time`. Bins of several units are aligned to the year
  * 2000.
  */
-export function truncateTime(time: number, place: UnitOfPlace & { binSize: number }): number {
+export function truncateTime(time: number, place: CalendarUnit & { binSize: number }): number {
   const { unit, zone, startOfWeek, binSize } = place;
   const offset = zone.offsetAt(time);
   const local = time + offset;

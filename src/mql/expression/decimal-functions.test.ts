@@ -10,8 +10,8 @@ import {
   logOfDecimal,
   logToBase,
   powerOfDecimal,
-  rootOfDecimal,
-  turnedUnits,
+  sqrtOfDecimal,
+  convertAngleUnit,
 } from "./decimal-functions.ts";
 
 function decimal(text: string): FiniteDecimal {
@@ -27,8 +27,8 @@ function printed(value: Decimal): string {
 test("decimal functions are correct in all digits", () => {
   const { sin, cos, tan, asin, acos, atan, sinh, atanh, asinh, acosh } = decimalFunctions;
   const cases = [
-    [rootOfDecimal(decimal("2")), "1.414213562373095048801688724209698"],
-    [rootOfDecimal(decimal("6.25")), "2.5"],
+    [sqrtOfDecimal(decimal("2")), "1.414213562373095048801688724209698"],
+    [sqrtOfDecimal(decimal("6.25")), "2.5"],
     [logOfDecimal(decimal("10")), "2.302585092994045684017991454684364"],
     [logOfDecimal(decimal("1")), "0"],
     [expOfDecimal(decimal("1")), "2.718281828459045235360287471352662"],
@@ -51,8 +51,8 @@ test("decimal functions are correct in all digits", () => {
     [acosh(decimal("1")), "0"],
     [atanh(decimal("0.5")), "0.5493061443340548456976226184612629"],
     [arcTangent2(decimal("1"), decimal("-1")), "2.356194490192344928846982537459627"],
-    [turnedUnits(decimal("180"), true), "3.141592653589793238462643383279503"],
-    [turnedUnits(decimal("3.5"), false), "200.5352282957881230687935418493681"],
+    [convertAngleUnit(decimal("180"), true), "3.141592653589793238462643383279503"],
+    [convertAngleUnit(decimal("3.5"), false), "200.5352282957881230687935418493681"],
   ] as const;
   for (const [value, expected] of cases) {
     const isSame = printed(value).replace(/0+$/, "") === expected.replace(/0+$/, "");

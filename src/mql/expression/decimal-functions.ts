@@ -61,7 +61,7 @@ function rootOf(value: bigint): bigint {
 }
 
 /** Returns the square root. The argument must not be negative. */
-export function rootOfDecimal({ coefficient, exponent }: FiniteDecimal): Decimal {
+export function sqrtOfDecimal({ coefficient, exponent }: FiniteDecimal): Decimal {
   const isOdd = exponent % 2 !== 0;
   const [value, power] = isOdd ? [coefficient * 10n, exponent - 1] : [coefficient, exponent];
   return decimalAt(rootOf(value * one * one), power / 2 - PLACES);
@@ -224,15 +224,15 @@ type Angle = (value: FiniteDecimal) => Decimal;
  * Wraps a function for which f(x) is approximately x near 0, so that tiny arguments are returned
  * unchanged.
  */
-function through0(compute: (value: FiniteDecimal) => bigint): Angle {
+function identityNearZero(compute: (value: FiniteDecimal) => bigint): Angle {
   return (value) => (magnitude(value) < TINY_EXPONENT ? value : decimalAt(compute(value)));
 }
 
 /** The trigonometric and hyperbolic functions. They return NaN outside their domain. */
 export const decimalFunctions = {
-  sin: through0((value) => fixedSine(reducedAngle(value))),
+  sin: identityNearZero((value) => fixedSine(reducedAngle(value))),
   cos: (value) => decimalAt(fixedCosine(reducedAngle(value))),
-  tan: through0((value) => {
+  tan: identityNearZero((value) => {
     const angle = reducedAngle(value);
     return (fixedSine(angle) * one) / fixedCosine(angle);
   }),
@@ -246,7 +246,7 @@ export const decimalFunctions = {
   },
   sinh: (value) => hyperbolic(value, -1n),
   cosh: (value) => hyperbolic(value, 1n),
-  tanh: through0((value) => {
+  tanh: identityNearZero((value) => {
     if (magnitude(value) > 3) return value.isNegative ? -one : one;
     const [up, down] = powersOf(value);
     return ((up - down) * one) / (up + down);
@@ -339,7 +339,7 @@ export function arcTangent2(y: FiniteDecimal, x: FiniteDecimal): Decimal {
 }
 
 /** Converts degrees to radians, or radians to degrees. */
-export function turnedUnits(value: FiniteDecimal, isToRadians: boolean): Decimal {
+export function convertAngleUnit(value: FiniteDecimal, isToRadians: boolean): Decimal {
   const { coefficient, exponent, isNegative } = value;
   const positive = isToRadians ? (coefficient * pi) / 180n : (coefficient * 180n * one * one) / pi;
   return decimalAt(isNegative ? -positive : positive, exponent - PLACES);

@@ -4,7 +4,7 @@
 const EXPONENT_MIN = -4;
 const EXPONENT_MAX = 15;
 
-export function doubleText(value: number): string {
+export function formatDouble(value: number): string {
   if (!Number.isFinite(value)) return String(value);
   if (value === 0) return Object.is(value, -0) ? "-0" : "0";
   const [digits = "", power = ""] = value.toExponential().split("e");

@@ -2,21 +2,24 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import { compileExpression } from "./compile-expression.ts";
-import { countOf, groupCount } from "./element-count.ts";
+import { parseElementCount, compileCountPerGroup } from "./element-count.ts";
 
-test("countOf() takes whole numbers of any type", () => {
-  assert.equal(countOf(3), 3);
-  assert.equal(countOf(parseExtendedJson('{"$numberDecimal": "2.0"}')), 2);
-  assert.throws(() => countOf("3"), /must be of integral type, but found "3"/);
-  assert.throws(() => countOf(3.2), /must be of integral type, but found 3.2/);
-  assert.throws(() => countOf(0), /'n' must be greater than 0, found 0/);
+test("parseElementCount() takes whole numbers of any type", () => {
+  assert.equal(parseElementCount(3), 3);
+  assert.equal(parseElementCount(parseExtendedJson('{"$numberDecimal": "2.0"}')), 2);
+  assert.throws(() => parseElementCount("3"), /must be of integral type, but found "3"/);
+  assert.throws(() => parseElementCount(3.2), /must be of integral type, but found 3.2/);
+  assert.throws(() => parseElementCount(0), /'n' must be greater than 0, found 0/);
 });
 
-test("groupCount() can depend on the key of the group", () => {
+test("compileCountPerGroup() can depend on the key of the group", () => {
   const text = '{"$cond": [{"$eq": ["$state", "CA"]}, 10, 4]}';
-  const count = groupCount(compileExpression(parseExtendedJson(text), { now: 0 }));
+  const count = compileCountPerGroup(compileExpression(parseExtendedJson(text), { now: 0 }));
   assert.equal(count(new Map([["state", "CA"]])), 10);
   assert.equal(count(null), 4);
   assert.throws(() => count(undefined), /Can't refer to the group key/);
-  assert.throws(() => groupCount(compileExpression(-1, { now: 0 })), /must be greater than 0/);
+  assert.throws(
+    () => compileCountPerGroup(compileExpression(-1, { now: 0 })),
+    /must be greater than 0/,
+  );
 });

@@ -6,15 +6,15 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
 import type { Expression } from "./expression.ts";
-import type { Value } from "./scope.ts";
+import type { MaybeValue } from "./scope.ts";
 
-export const countParameters = {
+export const elementCountParameters = {
   required: ["n", "input"],
   codes: { notDocument: 5787801, unknown: 5787901, missing: [5787906, 5787907] },
 } as const;
 
 /** Returns the value of `n`. Throws unless it is a positive integer. */
-export function countOf(value: Value): number {
+export function parseElementCount(value: MaybeValue): number {
   if (!isNumeric(value)) {
     const text = "Value for 'n' must be of integral type, but found";
     throw mqlError(5787902, `${text} ${showValue(value)}`);
@@ -29,17 +29,17 @@ export function countOf(value: Value): number {
 }
 
 /** Returns the value of `n` for a group. In $group, `n` can depend on the group key. */
-export type GroupCount = (key: BsonValue | undefined) => number;
+export type CountPerGroup = (key: BsonValue | undefined) => number;
 
-export function groupCount(expression: Expression): GroupCount {
+export function compileCountPerGroup(expression: Expression): CountPerGroup {
   if (expression.isConstant) {
-    const count = countOf(expression.evaluate(new Map()));
+    const count = parseElementCount(expression.evaluate(new Map()));
     return () => count;
   }
   return (key) => {
     if (key === undefined) {
       throw mqlError(4544714, "Can't refer to the group key in $bucketAuto");
     }
-    return countOf(expression.evaluate(isDocument(key) ? key : new Map()));
+    return parseElementCount(expression.evaluate(isDocument(key) ? key : new Map()));
   };
 }

@@ -7,11 +7,16 @@ import { ElementCursor, findElement, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
-import { changedElements, isLargeRaw, LARGE_BYTES, readInSteps } from "../large-values.ts";
+import {
+  mapElementsInterruptibly,
+  isLargeRaw,
+  LARGE_VALUE_BYTES,
+  readInSteps,
+} from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { checkpoint, finished, isTurnDue } from "../pauses.ts";
-import type { Working } from "../steps.ts";
-import type { Value } from "./scope.ts";
+import { interruptIfOverBudget, finishInterruptibly, shouldPause } from "../pauses.ts";
+import type { Pausable } from "../steps.ts";
+import type { MaybeValue } from "./scope.ts";
 
 export class FieldReader {
   readonly #names: readonly string[];
@@ -22,10 +27,11 @@ export class FieldReader {
     this.#keys = names.map((name) => Buffer.from(name, "utf8"));
   }
 
-  read(document: MqlDocument): Value {
-    checkpoint();
+  read(document: MqlDocument): MaybeValue {
+    interruptIfOverBudget();
     if (!Buffer.isBuffer(document)) return this.#inDocument(document, 0);
-    if (document.length > LARGE_BYTES) return finished(this.#inLarge(document, 0, 0));
+    if (document.length > LARGE_VALUE_BYTES)
+      return finishInterruptibly(this.#inLarge(document, 0, 0));
     return this.#inBytes(document, 0, 0);
   }
 
@@ -34,7 +40,7 @@ export class FieldReader {
    * must use read() instead.
    */
   lengthIn(document: MqlDocument): number | undefined {
-    if (!Buffer.isBuffer(document) || document.length > LARGE_BYTES) return undefined;
+    if (!Buffer.isBuffer(document) || document.length > LARGE_VALUE_BYTES) return undefined;
     const found = findElement(document, 0, this.#keys[0] as Buffer);
     if (found?.type !== bsonTypes.array) return undefined;
     const elements = new ElementCursor(document, found.at);
@@ -45,13 +51,13 @@ export class FieldReader {
   }
 
   /** Works like read(), but starts at any value, such as the value of a variable. */
-  readIn(value: Value): Value {
-    checkpoint();
+  readIn(value: MaybeValue): MaybeValue {
+    interruptIfOverBudget();
     if (isDocument(value)) return this.#inDocument(value, 0);
     return isArray(value) ? this.#inArray(value, 0) : undefined;
   }
 
-  #inDocument(document: BsonDocument, depth: number): Value {
+  #inDocument(document: BsonDocument, depth: number): MaybeValue {
     const value = document.get(this.#names[depth] as string);
     if (depth === this.#names.length - 1) return value;
     if (isDocument(value)) return this.#inDocument(value, depth + 1);
@@ -59,12 +65,12 @@ export class FieldReader {
   }
 
   #inArray(array: BsonArray, depth: number): BsonArray {
-    return changedElements(array, (element) => {
+    return mapElementsInterruptibly(array, (element) => {
       return isDocument(element) ? this.#inDocument(element, depth) : undefined;
     });
   }
 
-  #inBytes(bytes: Buffer, at: number, depth: number): Value {
+  #inBytes(bytes: Buffer, at: number, depth: number): MaybeValue {
     const found = findElement(bytes, at, this.#keys[depth] as Buffer);
     if (found === undefined) return undefined;
     if (depth === this.#names.length - 1) return readValue(found);
@@ -85,7 +91,7 @@ export class FieldReader {
   }
 
   /** Works like #inBytes(), but pauses. */
-  *#inLarge(bytes: Buffer, at: number, depth: number): Working<Value> {
+  *#inLarge(bytes: Buffer, at: number, depth: number): Pausable<MaybeValue> {
     const found = findElement(bytes, at, this.#keys[depth] as Buffer);
     // The search may have scanned many small fields.
     countWork(((found?.at ?? bytes.length) - at) >> 6);
@@ -95,7 +101,7 @@ export class FieldReader {
     const values: BsonValue[] = [];
     const elements = new ElementCursor(bytes, found.at);
     while (elements.next()) {
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
       if (elements.type !== bsonTypes.document) continue;
       const value = isLargeRaw(elements)
         ? yield* this.#inLarge(bytes, elements.at, depth + 1)

@@ -8,10 +8,10 @@ import { compareValues } from "../../bson/compare.ts";
 import type { Decimal128 } from "../../bson/types.ts";
 import { toBsonDouble } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { isTurnDue } from "../pauses.ts";
+import { shouldPause } from "../pauses.ts";
 import type { Steps } from "../steps.ts";
 
-export interface Series {
+export interface InterpolationSeries {
   readonly count: number;
   placeAt(index: number): BsonNumber;
   valueAt(index: number): BsonNumber | null;
@@ -20,10 +20,10 @@ export interface Series {
 /**
  * Yields the values of a series, replacing each null between two numbers by linear interpolation.
  */
-export function* interpolated(series: Series): Steps<BsonNumber | null> {
+export function* interpolateNulls(series: InterpolationSeries): Steps<BsonNumber | null> {
   let left = -1;
   for (let right = 0; right < series.count; right++) {
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
     const value = series.valueAt(right);
     if (value === null) continue;
     if (left >= 0 && right - left > 1) yield* between(series, left, right);
@@ -34,7 +34,11 @@ export function* interpolated(series: Series): Steps<BsonNumber | null> {
   for (let at = left + 1; at < series.count; at++) yield null;
 }
 
-function* between({ placeAt, valueAt }: Series, left: number, right: number): Iterable<BsonNumber> {
+function* between(
+  { placeAt, valueAt }: InterpolationSeries,
+  left: number,
+  right: number,
+): Iterable<BsonNumber> {
   const x0 = placeAt(left);
   const x1 = placeAt(right);
   const [y0, y1] = [valueAt(left), valueAt(right)] as [BsonNumber, BsonNumber];

@@ -5,8 +5,8 @@ import type { BsonValue } from "../../bson/types.ts";
 /**
  * Returns whether `value` may refer to one of the named variables. False positives are possible.
  */
-export function mentions(value: BsonValue, names: readonly string[]): boolean {
+export function mentionsVariable(value: BsonValue, names: readonly string[]): boolean {
   if (typeof value === "string") return names.some((name) => value.startsWith(`$$${name}`));
-  if (isArray(value)) return value.some((each) => mentions(each, names));
-  return isDocument(value) && [...value.values()].some((each) => mentions(each, names));
+  if (isArray(value)) return value.some((each) => mentionsVariable(each, names));
+  return isDocument(value) && [...value.values()].some((each) => mentionsVariable(each, names));
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compileExpression, scopeOf } from "./compile-expression.ts";
-import { combined, constant, parametersOf } from "./operator.ts";
+import { compileExpression, createRootScope } from "./compile-expression.ts";
+import { compositeExpression, constantExpression, parseParameters } from "./operator.ts";
 
 const context = { now: 0 };
 
@@ -16,18 +16,18 @@ test("an expression reports the top-level fields that it reads", () => {
   assert.equal(fields("text"), "");
 });
 
-test("combined() evaluates constants once, and defers their errors", () => {
+test("compositeExpression() evaluates constants once, and defers their errors", () => {
   let calls = 0;
-  const sum = combined([constant(1)], () => ++calls);
+  const sum = compositeExpression([constantExpression(1)], () => ++calls);
   assert.deepEqual([sum.evaluate(new Map()), sum.evaluate(new Map()), calls], [1, 1, 1]);
   const wrong = compileExpression(new Map([["$divide", [1, 0]]]), context);
   assert.throws(() => wrong.evaluate(new Map()), /can't \$divide by zero/);
 });
 
-test("parametersOf() uses MongoDB's error wording for both older and newer operators", () => {
-  const scope = scopeOf(context);
-  const check = (argument: Parameters<typeof parametersOf>[0], isOld: boolean) => () => {
-    parametersOf(argument, { name: "$x", scope }, { required: ["input"], isOld });
+test("parseParameters() uses MongoDB's error wording for both older and newer operators", () => {
+  const scope = createRootScope(context);
+  const check = (argument: Parameters<typeof parseParameters>[0], isOld: boolean) => () => {
+    parseParameters(argument, { name: "$x", scope }, { required: ["input"], isOld });
   };
   assert.throws(check(1, true), /\$x only supports an object as its argument$/);
   assert.throws(check(1, false), /\$x requires an object as an argument, found: int/);

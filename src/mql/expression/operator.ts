@@ -14,25 +14,25 @@ import { isCronosError } from "../../base/errors.ts";
 import { isArray, isDocument, typeName } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { apart, unfinished } from "../pauses.ts";
+import { runOutsideFrames, unfinished } from "../pauses.ts";
 import type { Expression, Variables } from "./expression.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import type { Scope, Value } from "./scope.ts";
+import type { ExpressionScope, MaybeValue } from "./scope.ts";
 
 /** One use of an operator in an expression. */
-export interface Call {
+export interface OperatorCall {
   /** The operator's name, including the "$". */
   readonly name: string;
-  readonly scope: Scope;
+  readonly scope: ExpressionScope;
 }
 
 /** A function that compiles one use of an operator. */
-export type Operator = (argument: BsonValue, call: Call) => Expression;
+export type Operator = (argument: BsonValue, call: OperatorCall) => Expression;
 
 /** A table of operators by name, including the "$". */
-export type Operators = Readonly<Record<string, Operator>>;
+export type OperatorTable = Readonly<Record<string, Operator>>;
 
-type Evaluate = (document: MqlDocument, variables: Variables | undefined) => Value;
+type Evaluate = (document: MqlDocument, variables: Variables | undefined) => MaybeValue;
 
 /** The work limit for folding one constant at compile time, when evaluation cannot pause. */
 const FOLDING_WORK = 1_000;
@@ -40,7 +40,7 @@ const FOLDING_WORK = 1_000;
 const noFields: ReadonlySet<string> = new Set();
 const noDocument: BsonDocument = new Map();
 
-export function constant(value: Value): Expression {
+export function constantExpression(value: MaybeValue): Expression {
   return { evaluate: () => value, isConstant: true, isImmediate: true, fields: noFields };
 }
 
@@ -48,7 +48,7 @@ export function constant(value: Value): Expression {
  * Returns the union of the fields that the expressions read, or undefined if one of them may read
  * any field.
  */
-export function fieldsOf(parts: readonly Pick<Expression, "fields">[]): Expression["fields"] {
+export function fieldsReadBy(parts: readonly Pick<Expression, "fields">[]): Expression["fields"] {
   const fields = new Set<string>();
   for (const part of parts) {
     if (part.fields === undefined) return undefined;
@@ -62,12 +62,12 @@ export function fieldsOf(parts: readonly Pick<Expression, "fields">[]): Expressi
  * unless that takes too long. Errors are deferred to run time, because the expression may never be
  * evaluated.
  */
-export function combined(parts: readonly Expression[], evaluate: Evaluate): Expression {
+export function compositeExpression(parts: readonly Expression[], evaluate: Evaluate): Expression {
   const isConstant = parts.every((part) => part.isConstant);
-  if (!isConstant) return { evaluate, isConstant, fields: fieldsOf(parts) };
+  if (!isConstant) return { evaluate, isConstant, fields: fieldsReadBy(parts) };
   try {
-    const value = apart(() => evaluate(noDocument, undefined), FOLDING_WORK);
-    if (value !== unfinished) return constant(value);
+    const value = runOutsideFrames(() => evaluate(noDocument, undefined), FOLDING_WORK);
+    if (value !== unfinished) return constantExpression(value);
   } catch (error) {
     if (!isCronosError(error)) throw error;
   }
@@ -83,7 +83,11 @@ interface Arity {
  * Compiles the operands of an operator that takes a list. A single operand need not be wrapped in
  * an array.
  */
-export function operandsOf(argument: BsonValue, call: Call, arity?: Arity): Expression[] {
+export function compileOperands(
+  argument: BsonValue,
+  call: OperatorCall,
+  arity?: Arity,
+): Expression[] {
   const operands = isArray(argument) ? argument : [argument];
   if (arity !== undefined) checkCount(operands.length, call.name, arity);
   return operands.map((operand) => call.scope.compile(operand));
@@ -99,34 +103,38 @@ function checkCount(count: number, name: string, { min, max }: Arity): void {
   throw mqlError(28667, `Expression ${name} takes ${range}, but ${count} were passed in.`);
 }
 
-export function unary(apply: (value: Value, call: Call) => Value): Operator {
+export function unaryOperator(
+  apply: (value: MaybeValue, call: OperatorCall) => MaybeValue,
+): Operator {
   return (argument, call) => {
-    const operands = operandsOf(argument, call, { min: 1, max: 1 });
+    const operands = compileOperands(argument, call, { min: 1, max: 1 });
     const [operand] = operands as [Expression];
-    return combined(operands, (document, variables) => {
+    return compositeExpression(operands, (document, variables) => {
       return apply(operand.evaluate(document, variables), call);
     });
   };
 }
 
-export function binary(apply: (a: Value, b: Value, call: Call) => Value): Operator {
+export function binaryOperator(
+  apply: (a: MaybeValue, b: MaybeValue, call: OperatorCall) => MaybeValue,
+): Operator {
   return (argument, call) => {
-    const operands = operandsOf(argument, call, { min: 2, max: 2 });
+    const operands = compileOperands(argument, call, { min: 2, max: 2 });
     const [left, right] = operands as [Expression, Expression];
-    return combined(operands, (document, variables) => {
+    return compositeExpression(operands, (document, variables) => {
       const value = left.evaluate(document, variables);
       return apply(value, right.evaluate(document, variables), call);
     });
   };
 }
 
-export function variadic(
-  apply: (values: readonly Value[], call: Call) => Value,
+export function variadicOperator(
+  apply: (values: readonly MaybeValue[], call: OperatorCall) => MaybeValue,
   arity?: Arity,
 ): Operator {
   return (argument, call) => {
-    const operands = operandsOf(argument, call, arity);
-    return combined(operands, (document, variables) => {
+    const operands = compileOperands(argument, call, arity);
+    return compositeExpression(operands, (document, variables) => {
       return apply(
         operands.map((operand) => operand.evaluate(document, variables)),
         call,
@@ -136,7 +144,7 @@ export function variadic(
 }
 
 /** The parameters of an operator that takes a document. */
-export interface Parameters<Name extends string> {
+export interface ParameterSpec<Name extends string> {
   readonly required: readonly Name[];
   readonly optional?: readonly Name[];
   /**
@@ -162,13 +170,13 @@ interface ParameterCodes {
  * The values of the supplied parameters. A supplied parameter can still evaluate to missing
  * (undefined).
  */
-export type Given<Name extends string> = { readonly [Key in Name]?: Value };
+export type ParameterValues<Name extends string> = { readonly [Key in Name]?: MaybeValue };
 
 /** Validates the parameter names and returns the supplied parameters. */
-export function parametersOf<Name extends string>(
+export function parseParameters<Name extends string>(
   argument: BsonValue,
-  { name }: Call,
-  { required, optional = [], codes = {}, isOld = false }: Parameters<Name>,
+  { name }: OperatorCall,
+  { required, optional = [], codes = {}, isOld = false }: ParameterSpec<Name>,
 ): ReadonlyMap<Name, BsonValue> {
   if (!isDocument(argument)) {
     const text = isOld
@@ -196,16 +204,16 @@ export function parametersOf<Name extends string>(
   return argument as ReadonlyMap<Name, BsonValue>;
 }
 
-export function named<Name extends string>(
-  parameters: Parameters<Name>,
-  apply: (given: Given<Name>, call: Call) => Value,
+export function namedArgsOperator<Name extends string>(
+  parameters: ParameterSpec<Name>,
+  apply: (given: ParameterValues<Name>, call: OperatorCall) => MaybeValue,
 ): Operator {
   return (argument, call) => {
-    const given = [...parametersOf(argument, call, parameters)];
+    const given = [...parseParameters(argument, call, parameters)];
     const names = given.map(([name]) => name);
     const operands = given.map(([, value]) => call.scope.compile(value));
-    return combined(operands, (document, variables) => {
-      const values: { [Key in Name]?: Value } = {};
+    return compositeExpression(operands, (document, variables) => {
+      const values: { [Key in Name]?: MaybeValue } = {};
       for (let at = 0; at < operands.length; at++) {
         values[names[at] as Name] = (operands[at] as Expression).evaluate(document, variables);
       }

@@ -6,8 +6,8 @@ import { daysInMonth, MINUTE_MS } from "../../base/calendar.ts";
 import { localTimeToInstant, utc } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { mqlError } from "../mql-error.ts";
-import { checkFormat, monthNames } from "./date-format.ts";
-import { localOfFields } from "./date-fields.ts";
+import { checkDateFormat, monthNames } from "./date-format.ts";
+import { localTimeFromFields } from "./date-fields.ts";
 import type { DateFields } from "./date-fields.ts";
 import { offsetOfZone, zonePattern } from "./zone-text.ts";
 
@@ -37,7 +37,7 @@ export function parseDate(text: string, { format, zone }: ParseDateOptions = {})
   const parsed = format === undefined ? parseFree(text) : parseByFormat(text, format);
   const { fields, offset } = parsed;
   checkExists(text, fields);
-  const local = localOfFields(fields);
+  const local = localTimeFromFields(fields);
   if (offset === undefined) return localTimeToInstant(zone ?? utc, local);
   if (zone === undefined) return local - offset;
   const message = "you cannot pass in a date/time string with GMT offset together with a timezone";
@@ -229,7 +229,7 @@ const numbers: Readonly<Record<string, readonly [RegExp, min: number, max: numbe
 const others = "bBLz%";
 
 function parseByFormat(text: string, format: string): ParsedDate {
-  checkFormat(format, (specifier) => {
+  checkDateFormat(format, (specifier) => {
     return Object.hasOwn(numbers, specifier) || others.includes(specifier);
   });
   const parsed: ParsedDate = { fields: {} };

@@ -1,10 +1,10 @@
 import { test } from "node:test";
-import { checkGroups } from "./test-groups.ts";
+import { checkAccumulatorCases } from "./test-groups.ts";
 
 test("$stdDevPop, $stdDevSamp, $median and $percentile", () => {
   const numbers = '[{"a": 2}, {"a": 4}, {"a": "x"}, {"a": 4}, {"a": 6}]';
   const percentile = '"input": "$a", "p": [0, 0.5, 0.95]';
-  checkGroups([
+  checkAccumulatorCases([
     ['{"$stdDevPop": "$a"}', numbers, "1.4142135623730951"],
     ['{"$stdDevSamp": "$a"}', numbers, "1.632993161855452"],
     ['{"$stdDevSamp": "$a"}', '[{"a": 1}]', "null"],

@@ -5,10 +5,10 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
 import { RankedNumbers } from "./ranked-numbers.ts";
-import type { Scope, Value } from "./scope.ts";
+import type { ExpressionScope, MaybeValue } from "./scope.ts";
 import type { ValueAccumulator } from "./value-accumulators.ts";
 
-export interface PercentileRule {
+export interface PercentileSpec {
   readonly input: BsonValue;
   /** The requested percentiles, each from 0 to 1. */
   readonly wanted: readonly number[];
@@ -20,7 +20,11 @@ export interface PercentileRule {
 
 const methods = ["approximate", "discrete", "continuous"];
 
-export function percentileRule(name: string, argument: BsonValue, scope: Scope): PercentileRule {
+export function parsePercentileSpec(
+  name: string,
+  argument: BsonValue,
+  scope: ExpressionScope,
+): PercentileSpec {
   if (!isDocument(argument)) {
     const text = `specification must be an object; found ${name}`;
     throw mqlError(7436100, `${text}: ${showValue(argument)}`);
@@ -50,7 +54,7 @@ function required(argument: BsonDocument, name: string, field: string): BsonValu
   throw mqlError(40414, `BSON field '${name}.${field}' is missing but a required field`);
 }
 
-function wantedOf(value: BsonValue, scope: Scope): readonly number[] {
+function wantedOf(value: BsonValue, scope: ExpressionScope): readonly number[] {
   const expression = scope.compile(value);
   const list = expression.isConstant ? expression.evaluate(new Map()) : undefined;
   if (!isArray(list) || list.length === 0) {
@@ -66,11 +70,11 @@ function wantedOf(value: BsonValue, scope: Scope): readonly number[] {
 }
 
 /** Keeps all numbers, so that results are exact. NaN and non-numeric values are ignored. */
-export class Percentile implements ValueAccumulator {
-  readonly #rule: PercentileRule;
+export class PercentileAccumulator implements ValueAccumulator {
+  readonly #rule: PercentileSpec;
   readonly #numbers = new RankedNumbers();
 
-  constructor(rule: PercentileRule) {
+  constructor(rule: PercentileSpec) {
     this.#rule = rule;
   }
 
@@ -78,12 +82,12 @@ export class Percentile implements ValueAccumulator {
     return this.#numbers.count * 8;
   }
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     const number = isNumeric(value) ? toDouble(value) : Number.NaN;
     if (!Number.isNaN(number)) this.#numbers.add(number);
   }
 
-  result(): Value {
+  result(): MaybeValue {
     const { wanted, isMedian } = this.#rule;
     const results = wanted.map((each) => this.#at(each));
     return isMedian ? results[0] : results;

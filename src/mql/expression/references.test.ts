@@ -1,10 +1,10 @@
 import { test } from "node:test";
 import { Timestamp } from "../../bson/types.ts";
-import { checkCases } from "./test-cases.ts";
+import { checkExpressionCases } from "./test-cases.ts";
 
 test("compileReference() reads fields, also in the documents of arrays", () => {
   const document = '{"a": {"b": 1}, "c": [{"d": 1}, 5, {"e": 2}, [{"d": 3}], {"d": {"f": 4}}]}';
-  checkCases([
+  checkExpressionCases([
     ['"$a.b"', document, "1"],
     ['"$a"', document, '{"b": 1}'],
     ['"$nope"', document, "missing"],
@@ -24,8 +24,8 @@ test("compileReference() reads fields, also in the documents of arrays", () => {
 
 test("compileReference() reads the variables of the query", () => {
   const variables = new Map([["limit", 5]]);
-  checkCases([['{"$gt": ["$a", "$$limit"]}', '{"a": 6}', "true"]], { variables });
+  checkExpressionCases([['{"$gt": ["$a", "$$limit"]}', '{"a": 6}', "true"]], { variables });
   const clusterTime = new Timestamp(9, 1);
   const expected = '{"$timestamp": {"t": 9, "i": 1}}';
-  checkCases([['"$$CLUSTER_TIME"', "{}", expected]], { clusterTime });
+  checkExpressionCases([['"$$CLUSTER_TIME"', "{}", expected]], { clusterTime });
 });

@@ -3,43 +3,43 @@
  */
 import { BsonDate } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { LARGE_BYTES, valuesInSteps } from "../large-values.ts";
-import { hasValues, valuesOf } from "../mql-document.ts";
+import { LARGE_VALUE_BYTES, decodeInSteps } from "../large-values.ts";
+import { isDecoded, toDecoded } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
-import { checkpoint, finished } from "../pauses.ts";
-import { fieldPath } from "../pipeline/field-path.ts";
+import { interruptIfOverBudget, finishInterruptibly } from "../pauses.ts";
+import { parseFieldPath } from "../pipeline/field-path.ts";
 import type { Expression } from "./expression.ts";
 import { FieldReader } from "./field-reader.ts";
-import { constant } from "./operator.ts";
-import type { Scope, Value } from "./scope.ts";
+import { constantExpression } from "./operator.ts";
+import type { ExpressionScope, MaybeValue } from "./scope.ts";
 
 const noFields: ReadonlySet<string> = new Set();
 
 /** An expression that returns the whole document, decoded. */
-export const wholeDocument: Expression = {
+export const wholeDocumentExpression: Expression = {
   evaluate(document) {
-    checkpoint();
-    const isLarge = !hasValues(document) && document.length > LARGE_BYTES;
-    return isLarge ? finished(valuesInSteps(document)) : valuesOf(document);
+    interruptIfOverBudget();
+    const isLarge = !isDecoded(document) && document.length > LARGE_VALUE_BYTES;
+    return isLarge ? finishInterruptibly(decodeInSteps(document)) : toDecoded(document);
   },
   isConstant: false,
   fields: undefined,
 };
 
 /** Compiles a field or variable reference. `text` must begin with "$". */
-export function compileReference(text: string, scope: Scope): Expression {
+export function compileReference(text: string, scope: ExpressionScope): Expression {
   if (text === "$") throw mqlError(16872, "'$' by itself is not a valid FieldPath");
-  if (!text.startsWith("$$")) return fieldReference(fieldPath(text.slice(1)), scope);
+  if (!text.startsWith("$$")) return fieldReference(parseFieldPath(text.slice(1)), scope);
   const [name = "", ...path] = text.slice(2).split(".");
   checkVariableName(name);
-  if (path.length > 0) fieldPath(path.join("."));
+  if (path.length > 0) parseFieldPath(path.join("."));
   if (scope.has(name)) return variableReference(name, path);
   const known = scope.query.variables;
-  if (known?.has(name) === true) return constant(valueIn(known.get(name), path));
+  if (known?.has(name) === true) return constantExpression(valueIn(known.get(name), path));
   return systemVariable(name, path, scope);
 }
 
-function fieldReference(path: readonly string[], scope: Scope): Expression {
+function fieldReference(path: readonly string[], scope: ExpressionScope): Expression {
   // Field paths are relative to $$CURRENT, which $let can rebind.
   if (scope.has("CURRENT")) return variableReference("CURRENT", path);
   const reader = new FieldReader(path);
@@ -64,16 +64,16 @@ function variableReference(name: string, path: readonly string[]): Expression {
   };
 }
 
-function valueIn(value: Value, path: readonly string[]): Value {
+function valueIn(value: MaybeValue, path: readonly string[]): MaybeValue {
   return path.length === 0 ? value : new FieldReader(path).readIn(value);
 }
 
-function systemVariable(name: string, path: readonly string[], scope: Scope): Expression {
+function systemVariable(name: string, path: readonly string[], scope: ExpressionScope): Expression {
   if (name === "ROOT" || name === "CURRENT") {
     if (path.length > 0) return fieldReferenceOfRoot(path);
-    return wholeDocument;
+    return wholeDocumentExpression;
   }
-  return constant(valueIn(systemValue(name, scope), path));
+  return constantExpression(valueIn(systemValue(name, scope), path));
 }
 
 function fieldReferenceOfRoot(path: readonly string[]): Expression {
@@ -82,7 +82,7 @@ function fieldReferenceOfRoot(path: readonly string[]): Expression {
   return { evaluate: (document) => reader.read(document), isConstant: false, fields };
 }
 
-function systemValue(name: string, { query }: Scope): BsonValue | undefined {
+function systemValue(name: string, { query }: ExpressionScope): BsonValue | undefined {
   if (name === "NOW") return new BsonDate(query.now);
   if (name === "REMOVE") return undefined;
   if (name === "CLUSTER_TIME") {

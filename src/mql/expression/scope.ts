@@ -1,30 +1,30 @@
 /** The context in which an expression is compiled: its query and the variables in scope. */
 import { minKey, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { compareLarge } from "../compare-large.ts";
-import { checkpoint, inFrame } from "../pauses.ts";
+import { compareInterruptibly } from "../compare-large.ts";
+import { interruptIfOverBudget, withResumeFrame } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Expression } from "./expression.ts";
-import { Work } from "./work.ts";
+import { ExpressionBudget } from "./work.ts";
 
 /** A value, or undefined if it is missing. */
-export type Value = BsonValue | undefined;
+export type MaybeValue = BsonValue | undefined;
 
-export type Compile = (value: BsonValue, scope: Scope) => Expression;
+export type ExpressionCompiler = (value: BsonValue, scope: ExpressionScope) => Expression;
 
 interface ScopeParts {
   readonly query: QueryContext;
-  readonly compile: Compile;
-  readonly work?: Work;
+  readonly compile: ExpressionCompiler;
+  readonly work?: ExpressionBudget;
   readonly names?: ReadonlySet<string>;
   /** Whether operators are compiled so that they can be interrupted and resumed; see pauses.ts. */
   readonly hasFrames?: boolean;
 }
 
-export class Scope {
+export class ExpressionScope {
   readonly query: QueryContext;
-  readonly work: Work;
-  readonly #compile: Compile;
+  readonly work: ExpressionBudget;
+  readonly #compile: ExpressionCompiler;
   /** The names of the variables whose values are supplied at evaluation time. */
   readonly #names: ReadonlySet<string>;
   readonly #hasFrames: boolean;
@@ -32,7 +32,7 @@ export class Scope {
   constructor({ query, compile, work, names, hasFrames = false }: ScopeParts) {
     this.#hasFrames = hasFrames;
     this.query = query;
-    this.work = work ?? new Work();
+    this.work = work ?? new ExpressionBudget();
     this.#compile = compile;
     this.#names = names ?? query.laterVariables ?? new Set();
   }
@@ -52,7 +52,7 @@ export class Scope {
    */
   operand(expression: Expression): Expression {
     if (expression.isImmediate === true) return expression;
-    const own = this.#hasFrames ? inFrame(expression.evaluate) : expression.evaluate;
+    const own = this.#hasFrames ? withResumeFrame(expression.evaluate) : expression.evaluate;
     const evaluate = expression.isConstant ? once(own) : own;
     return evaluate === expression.evaluate ? expression : { ...expression, evaluate };
   }
@@ -62,21 +62,21 @@ export class Scope {
   }
 
   /** Returns a nested scope with additional variables. */
-  with(names: readonly string[]): Scope {
+  with(names: readonly string[]): ExpressionScope {
     const all = new Set([...this.#names, ...names]);
     const { query, work } = this;
     const hasFrames = this.#hasFrames;
-    return new Scope({ query, compile: this.#compile, work, names: all, hasFrames });
+    return new ExpressionScope({ query, compile: this.#compile, work, names: all, hasFrames });
   }
 
   /**
    * Compares two values under the query's collation. Unlike in filters, a missing value sorts
    * before null. The comparison can be interrupted, like an operand.
    */
-  compare(a: Value, b: Value): number {
+  compare(a: MaybeValue, b: MaybeValue): number {
     if (a !== undefined && b !== undefined) {
-      if (typeof a !== "number") checkpoint();
-      return compareLarge(a, b, this.query.collation?.compareText);
+      if (typeof a !== "number") interruptIfOverBudget();
+      return compareInterruptibly(a, b, this.query.collation?.compareText);
     }
     if (a === b || a === undefinedValue || b === undefinedValue) return 0;
     const isBefore = a === undefined ? b !== minKey : a === minKey;
@@ -89,10 +89,10 @@ export class Scope {
  * to fold at compile time.
  */
 function once(evaluate: Expression["evaluate"]): Expression["evaluate"] {
-  let known: { readonly value: Value } | undefined;
+  let known: { readonly value: MaybeValue } | undefined;
   // The cached value still goes through a frame, because a resumed call must evaluate the same
   // sequence of operands as before.
-  const remembered = inFrame(() => known?.value);
+  const remembered = withResumeFrame(() => known?.value);
   return (document, variables) => {
     if (known !== undefined) return remembered(document);
     known = { value: evaluate(document, variables) };
@@ -104,6 +104,6 @@ function once(evaluate: Expression["evaluate"]): Expression["evaluate"] {
  * Returns whether a value is null, missing or BSON's deprecated "undefined". Most operators return
  * null for such operands.
  */
-export function isNullish(value: Value): value is null | undefined {
+export function isNullish(value: MaybeValue): value is null | undefined {
   return value === null || value === undefined || value === undefinedValue;
 }

@@ -6,22 +6,22 @@ import { isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { toExactBigInt } from "../../bson/arithmetic.ts";
 import type { Collation } from "../collation.ts";
-import { orderOf } from "../compare-large.ts";
-import type { Order } from "../compare-large.ts";
+import { compareOrSteps } from "../compare-large.ts";
+import type { ComparisonOrSteps } from "../compare-large.ts";
 import { mqlError } from "../mql-error.ts";
-import type { Working } from "../steps.ts";
+import type { Pausable } from "../steps.ts";
 
-export type CompareElements = (a: BsonValue, b: BsonValue) => Order;
+export type CompareElements = (a: BsonValue, b: BsonValue) => ComparisonOrSteps;
 
 /**
  * Returns a comparison function. `pattern` is 1 or -1 to compare whole values, or a document such
  * as {"a.b": 1, c: -1}.
  */
-export function sortPattern(pattern: BsonValue, collation?: Collation): CompareElements {
+export function compileSortPattern(pattern: BsonValue, collation?: Collation): CompareElements {
   const compareText = collation?.compareText;
   const inDirection = (direction: BsonValue): CompareElements => {
-    if (directionOf(direction) > 0) return (a, b) => orderOf(a, b, compareText);
-    return (a, b) => orderOf(b, a, compareText);
+    if (directionOf(direction) > 0) return (a, b) => compareOrSteps(a, b, compareText);
+    return (a, b) => compareOrSteps(b, a, compareText);
   };
   if (!isDocument(pattern)) return inDirection(pattern);
   if (pattern.size === 0) {
@@ -34,7 +34,7 @@ export function sortPattern(pattern: BsonValue, collation?: Collation): CompareE
     }
     return { names: path.split("."), compare: inDirection(direction) };
   });
-  function compareFrom(a: BsonValue, b: BsonValue, first = 0): Order {
+  function compareFrom(a: BsonValue, b: BsonValue, first = 0): ComparisonOrSteps {
     for (let at = first; at < fields.length; at++) {
       const { names, compare } = fields[at] as (typeof fields)[number];
       const order = compare(valueAt(a, names) ?? null, valueAt(b, names) ?? null);
@@ -43,7 +43,7 @@ export function sortPattern(pattern: BsonValue, collation?: Collation): CompareE
     }
     return 0;
   }
-  function* thenFrom(steps: Working<number>, pair: Pair, next: number): Working<number> {
+  function* thenFrom(steps: Pausable<number>, pair: Pair, next: number): Pausable<number> {
     const order = (yield* steps) || compareFrom(...pair, next);
     return typeof order === "number" ? order : yield* order;
   }

@@ -10,28 +10,31 @@ import { isCronosError } from "../../base/errors.ts";
 import { mongoCodeOf } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
 import { compileExpression } from "./compile-expression.ts";
-import type { Value } from "./scope.ts";
+import type { MaybeValue } from "./scope.ts";
 
 /**
  * An expression, an input document and the expected result. The result can also be "missing", or an
  * error's code and message, such as "16610 can't $mod by zero". Numeric types matter: 1, 1.0 and
  * {"$numberLong": "1"} are different.
  */
-export type Case = readonly [expression: string, document: string, result: string];
+export type ExpressionCase = readonly [expression: string, document: string, result: string];
 
 const context: QueryContext = { now: Date.UTC(2024, 1, 29), random: () => 0.25 };
 
 /** Runs each case on both the encoded and the decoded document. */
-export function checkCases(cases: readonly Case[], options: Partial<QueryContext> = {}): void {
+export function checkExpressionCases(
+  cases: readonly ExpressionCase[],
+  options: Partial<QueryContext> = {},
+): void {
   for (const [expression, document, expected] of cases) {
     const values = parseExtendedDocument(document);
     for (const form of [encodeDocument(values), values]) {
-      const result = shown(() => {
+      const result = formatOutcome(() => {
         const parsed = parseExtendedJson(expression);
         return compileExpression(parsed, { ...context, ...options }).evaluate(form);
       });
       const isText = expected === "missing" || /^\d+ /.test(expected);
-      const wanted = isText ? expected : shown(() => parseExtendedJson(expected));
+      const wanted = isText ? expected : formatOutcome(() => parseExtendedJson(expected));
       assert.equal(result, wanted, `${expression} of ${document}`);
     }
   }
@@ -41,7 +44,7 @@ export function checkCases(cases: readonly Case[], options: Partial<QueryContext
  * Returns the result of `evaluate` as canonical extended JSON, or the code and message of its
  * error.
  */
-export function shown(evaluate: () => Value): string {
+export function formatOutcome(evaluate: () => MaybeValue): string {
   try {
     const value = evaluate();
     return value === undefined ? "missing" : printExtendedValue(value, { isCanonical: true });

@@ -4,11 +4,11 @@ import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { needsInput } from "./accumulator.ts";
 import { compileAccumulator } from "./accumulators.ts";
-import { shown } from "./test-cases.ts";
+import { formatOutcome } from "./test-cases.ts";
 
 /** Runs an accumulator such as {"$sum": "$a"} over documents and formats its result. */
 function accumulated(spec: string, documents: string): string {
-  return shown(() => {
+  return formatOutcome(() => {
     const [[name, argument]] = parseExtendedJson(spec) as unknown as [[string, BsonValue]];
     const { input, create } = compileAccumulator(name, argument, { now: 0 });
     const group = create();
@@ -20,10 +20,10 @@ function accumulated(spec: string, documents: string): string {
 }
 
 /** Each case is an accumulator, the documents of a group, and the result. */
-export function checkGroups(cases: readonly (readonly [string, string, string])[]): void {
+export function checkAccumulatorCases(cases: readonly (readonly [string, string, string])[]): void {
   for (const [spec, documents, expected] of cases) {
     const isText = expected === "missing" || /^\d+ /.test(expected);
-    const wanted = isText ? expected : shown(() => parseExtendedJson(expected));
+    const wanted = isText ? expected : formatOutcome(() => parseExtendedJson(expected));
     assert.equal(accumulated(spec, documents), wanted, `${spec} of ${documents}`);
   }
 }

@@ -5,8 +5,8 @@ import { areEqual } from "../../bson/compare.ts";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { documentOf } from "../../bson/types.ts";
-import { resultsOf } from "../steps.ts";
-import { shown } from "./test-cases.ts";
+import { resultsWithoutPauses } from "../steps.ts";
+import { formatOutcome } from "./test-cases.ts";
 import { compileWindowFunction } from "./window-functions.ts";
 
 interface WindowCase {
@@ -19,8 +19,8 @@ interface WindowCase {
 }
 
 /** Runs a window function and formats its results or its error. */
-export function evaluated({ spec, points, window }: WindowCase): string {
-  return shown(() => {
+export function evaluateWindowCase({ spec, points, window }: WindowCase): string {
+  return formatOutcome(() => {
     const [[name, argument]] = parseExtendedJson(spec) as unknown as [[string, BsonValue]];
     const found = compileWindowFunction(name, argument, { now: 0 });
     assert.ok(found);
@@ -38,14 +38,14 @@ export function evaluated({ spec, points, window }: WindowCase): string {
         return [Math.max(0, index - before), Math.min(pairs.length, index + behind + 1)];
       },
     });
-    return [...resultsOf(results)];
+    return [...resultsWithoutPauses(results)];
   });
 }
 
-export function checkWindows(cases: readonly WindowCase[]): void {
+export function checkWindowCases(cases: readonly WindowCase[]): void {
   for (const each of cases) {
     const isText = /^\d+ /.test(each.result);
-    const wanted = isText ? each.result : shown(() => parseExtendedJson(each.result));
-    assert.equal(evaluated(each), wanted, `${each.spec} of ${each.points}`);
+    const wanted = isText ? each.result : formatOutcome(() => parseExtendedJson(each.result));
+    assert.equal(evaluateWindowCase(each), wanted, `${each.spec} of ${each.points}`);
   }
 }

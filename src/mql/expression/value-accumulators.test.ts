@@ -1,9 +1,9 @@
 import { test } from "node:test";
-import { checkGroups } from "./test-groups.ts";
+import { checkAccumulatorCases } from "./test-groups.ts";
 
 test("$sum and $avg skip non-numeric values", () => {
   const mixed = '[{"a": 1}, {"a": "x"}, {}, {"a": null}, {"a": 2}]';
-  checkGroups([
+  checkAccumulatorCases([
     ['{"$sum": "$a"}', mixed, "3"],
     ['{"$avg": "$a"}', mixed, "1.5"],
     ['{"$sum": "$nope"}', mixed, "0"],
@@ -19,7 +19,7 @@ test("$sum and $avg skip non-numeric values", () => {
 
 test("$firstN, $lastN, $minN and $maxN", () => {
   const mixed = '[{"a": 3}, {}, {"a": 1}, {"a": "x"}, {"a": 2}]';
-  checkGroups([
+  checkAccumulatorCases([
     ['{"$firstN": {"n": 2, "input": "$a"}}', mixed, "[3, null]"],
     ['{"$lastN": {"n": 2, "input": "$a"}}', mixed, '["x", 2]'],
     ['{"$lastN": {"n": 9, "input": "$a"}}', mixed, '[3, null, 1, "x", 2]'],

@@ -11,26 +11,26 @@ import type { Collation } from "../collation.ts";
 import { compareInSteps } from "../compare-large.ts";
 import { LargeMap } from "../large-map.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { groupKey, keyInSteps, needsSteps } from "../pipeline/group-key.ts";
-import type { Working } from "../steps.ts";
-import { bytesOfValue } from "../value-memory.ts";
-import { FirstByKey, LastValues } from "./chosen-values.ts";
+import { groupKey, groupKeyInSteps, isSlowToCompare } from "../pipeline/group-key.ts";
+import type { Pausable } from "../steps.ts";
+import { measureValueMemory } from "../value-memory.ts";
+import { TopNByKey, LastValues } from "./chosen-values.ts";
 import { mergeInto } from "./merge-into.ts";
 import { NumberSum } from "./number-sum.ts";
 import { isNullish } from "./scope.ts";
-import type { Value } from "./scope.ts";
+import type { MaybeValue } from "./scope.ts";
 
 export interface ValueAccumulator {
-  add(value: Value): void;
+  add(value: MaybeValue): void;
   /**
    * Works like add(), but pauses in a large value. Accumulators that do not compare values omit it.
    */
-  addInSteps?(value: BsonValue): Working<void>;
+  addInSteps?(value: BsonValue): Pausable<void>;
   /**
    * Returns the current result, or undefined if it is missing. It may be called repeatedly, also
    * between calls of add().
    */
-  result(): Value;
+  result(): MaybeValue;
   /** Whether the result is final, so that further values would not change it. */
   readonly isFull?: boolean;
   /**
@@ -45,8 +45,11 @@ export interface ValueAccumulator {
 /**
  * Adds a small value immediately. For a large value, returns a generator that adds it with pauses.
  */
-export function addOrSteps(accumulator: ValueAccumulator, value: Value): Working<void> | undefined {
-  if (accumulator.addInSteps !== undefined && value !== undefined && needsSteps(value)) {
+export function addOrReturnSteps(
+  accumulator: ValueAccumulator,
+  value: MaybeValue,
+): Pausable<void> | undefined {
+  if (accumulator.addInSteps !== undefined && value !== undefined && isSlowToCompare(value)) {
     return accumulator.addInSteps(value);
   }
   accumulator.add(value);
@@ -70,17 +73,17 @@ export const valueAccumulators: ReadonlyMap<string, CreateAccumulator> = new Map
   ["$max", (collation) => new Extreme(1, collation)],
   ["$first", () => new First()],
   ["$last", () => new Last()],
-  ["$push", () => new Pushed()],
+  ["$push", () => new PushAccumulator()],
   ["$addToSet", (collation) => new ValueSet(collation)],
   ["$stdDevPop", () => new Deviation(0)],
   ["$stdDevSamp", () => new Deviation(1)],
-  ["$mergeObjects", () => new Merged()],
+  ["$mergeObjects", () => new MergeObjectsAccumulator()],
 ]);
 
 type CreateNumbered = (count: number, collation: Collation | undefined) => ValueAccumulator;
 
 /** The accumulators that take a parameter `n` and keep up to n values. */
-export const numberedAccumulators: ReadonlyMap<string, CreateNumbered> = new Map<
+export const nValueAccumulators: ReadonlyMap<string, CreateNumbered> = new Map<
   string,
   CreateNumbered
 >([
@@ -94,11 +97,11 @@ class Sum implements ValueAccumulator {
   readonly heldBytes = NUMBERS_BYTES;
   readonly #sum = new NumberSum();
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     if (isNumeric(value)) this.#sum.add(value);
   }
 
-  result(): Value {
+  result(): MaybeValue {
     return this.#sum.total;
   }
 }
@@ -107,11 +110,11 @@ class Average implements ValueAccumulator {
   readonly heldBytes = NUMBERS_BYTES;
   readonly #sum = new NumberSum();
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     if (isNumeric(value)) this.#sum.add(value);
   }
 
-  result(): Value {
+  result(): MaybeValue {
     const { count, total } = this.#sum;
     return count === 0 ? null : divide(total, count);
   }
@@ -130,10 +133,10 @@ class Extreme implements ValueAccumulator {
   }
 
   get heldBytes(): number {
-    return (this.#bytes ??= bytesOfValue(this.#value));
+    return (this.#bytes ??= measureValueMemory(this.#value));
   }
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     if (isNullish(value)) return;
     const current = this.#value;
     const isBetter =
@@ -142,7 +145,7 @@ class Extreme implements ValueAccumulator {
     if (isBetter) this.#keep(value);
   }
 
-  *addInSteps(value: BsonValue): Working<void> {
+  *addInSteps(value: BsonValue): Pausable<void> {
     const current = this.#value;
     const isBetter =
       current === undefined ||
@@ -155,51 +158,51 @@ class Extreme implements ValueAccumulator {
     this.#bytes = undefined;
   }
 
-  result(): Value {
+  result(): MaybeValue {
     return this.#value ?? null;
   }
 }
 
 class First implements ValueAccumulator {
   isFull = false;
-  #value: Value;
+  #value: MaybeValue;
   #bytes: number | undefined;
 
   get heldBytes(): number {
-    return (this.#bytes ??= bytesOfValue(this.#value));
+    return (this.#bytes ??= measureValueMemory(this.#value));
   }
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     if (this.isFull) return;
     this.#value = value;
     this.#bytes = undefined;
     this.isFull = true;
   }
 
-  result(): Value {
+  result(): MaybeValue {
     return this.#value;
   }
 }
 
 class Last implements ValueAccumulator {
-  #value: Value;
+  #value: MaybeValue;
   #bytes: number | undefined;
 
   get heldBytes(): number {
-    return (this.#bytes ??= bytesOfValue(this.#value));
+    return (this.#bytes ??= measureValueMemory(this.#value));
   }
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     this.#value = value;
     this.#bytes = undefined;
   }
 
-  result(): Value {
+  result(): MaybeValue {
     return this.#value;
   }
 }
 
-class Pushed implements ValueAccumulator {
+class PushAccumulator implements ValueAccumulator {
   readonly #values: BsonValue[] = [];
   #bytes = 0;
 
@@ -207,13 +210,13 @@ class Pushed implements ValueAccumulator {
     return this.#bytes;
   }
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     if (value === undefined) return;
     this.#values.push(value);
-    this.#bytes += bytesOfValue(value);
+    this.#bytes += measureValueMemory(value);
   }
 
-  result(): Value {
+  result(): MaybeValue {
     countWork(this.#values.length >> 3);
     return this.#values.slice();
   }
@@ -232,21 +235,21 @@ class ValueSet implements ValueAccumulator {
     return this.#bytes;
   }
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     if (value !== undefined) this.#keep(groupKey(value, this.#collation), value);
   }
 
-  *addInSteps(value: BsonValue): Working<void> {
-    this.#keep(yield* keyInSteps(value, this.#collation), value);
+  *addInSteps(value: BsonValue): Pausable<void> {
+    this.#keep(yield* groupKeyInSteps(value, this.#collation), value);
   }
 
   #keep(key: string, value: BsonValue): void {
     if (this.#values.get(key) !== undefined) return;
     this.#values.add(key, value);
-    this.#bytes += MEMBER_BYTES + bytesOfValue(value) + key.length;
+    this.#bytes += MEMBER_BYTES + measureValueMemory(value) + key.length;
   }
 
-  result(): Value {
+  result(): MaybeValue {
     countWork(this.#values.size);
     return this.#values.values();
   }
@@ -256,16 +259,16 @@ class ValueSet implements ValueAccumulator {
 class Deviation implements ValueAccumulator {
   readonly heldBytes = NUMBERS_BYTES;
   /** Bessel's correction: 1 for a sample, and 0 for a population. */
-  readonly #missing: 0 | 1;
+  readonly #correction: 0 | 1;
   #count = 0;
   #mean = 0;
   #squares = 0;
 
   constructor(missing: 0 | 1) {
-    this.#missing = missing;
+    this.#correction = missing;
   }
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     if (!isNumeric(value)) return;
     const number = toDouble(value);
     const delta = number - this.#mean;
@@ -274,13 +277,13 @@ class Deviation implements ValueAccumulator {
     this.#squares += delta * (number - this.#mean);
   }
 
-  result(): Value {
-    const count = this.#count - this.#missing;
+  result(): MaybeValue {
+    const count = this.#count - this.#correction;
     return count <= 0 ? null : toBsonDouble(Math.sqrt(this.#squares / count));
   }
 }
 
-class Merged implements ValueAccumulator {
+class MergeObjectsAccumulator implements ValueAccumulator {
   readonly #fields = new Map<string, BsonValue>();
   #bytes = 0;
 
@@ -288,13 +291,13 @@ class Merged implements ValueAccumulator {
     return this.#bytes;
   }
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     // Overwritten fields stay in the estimate, because measuring the merged result would be slower.
-    if (isDocument(value)) this.#bytes += bytesOfValue(value);
+    if (isDocument(value)) this.#bytes += measureValueMemory(value);
     mergeInto(this.#fields, value);
   }
 
-  result(): Value {
+  result(): MaybeValue {
     return new Map(this.#fields);
   }
 }
@@ -316,13 +319,13 @@ class FirstN implements ValueAccumulator {
     return this.#values.length === this.#count;
   }
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     if (this.isFull) return;
     this.#values.push(value ?? null);
-    this.#bytes += bytesOfValue(value);
+    this.#bytes += measureValueMemory(value);
   }
 
-  result(): Value {
+  result(): MaybeValue {
     countWork(this.#values.length >> 3);
     return this.#values.slice();
   }
@@ -339,18 +342,18 @@ class LastN implements ValueAccumulator {
     return this.#values.heldBytes;
   }
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     this.#values.add(value ?? null);
   }
 
-  result(): Value {
+  result(): MaybeValue {
     return this.#values.values;
   }
 }
 
 /** Implements $minN and $maxN. Null and missing values are ignored. */
 class ExtremeN implements ValueAccumulator {
-  readonly #values: FirstByKey<BsonValue>;
+  readonly #values: TopNByKey<BsonValue>;
   readonly #sign: 1 | -1;
   readonly #collation: Collation | undefined;
 
@@ -358,25 +361,25 @@ class ExtremeN implements ValueAccumulator {
     this.#sign = sign;
     this.#collation = collation;
     const compareText = collation?.compareText;
-    this.#values = new FirstByKey(count, (a, b) => sign * compareValues(a, b, compareText));
+    this.#values = new TopNByKey(count, (a, b) => sign * compareValues(a, b, compareText));
   }
 
   get heldBytes(): number {
     return this.#values.heldBytes;
   }
 
-  add(value: Value): void {
+  add(value: MaybeValue): void {
     if (!isNullish(value)) this.#values.add(value, () => value);
   }
 
-  addInSteps(value: BsonValue): Working<void> {
+  addInSteps(value: BsonValue): Pausable<void> {
     return this.#values.addInSteps(value, value, (other) => {
       const [a, b] = this.#sign > 0 ? [value, other] : [other, value];
       return compareInSteps(a, b, this.#collation?.compareText);
     });
   }
 
-  result(): Value {
+  result(): MaybeValue {
     return this.#values.values.slice();
   }
 }

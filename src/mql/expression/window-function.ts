@@ -5,20 +5,20 @@
 import type { BsonValue } from "../../bson/types.ts";
 import type { Steps } from "../steps.ts";
 import type { Expression } from "./expression.ts";
-import type { Value } from "./scope.ts";
+import type { MaybeValue } from "./scope.ts";
 
 /**
  * The documents of a partition, indexed in sortBy order. Only their evaluated inputs are
  * accessible, because the documents may be on disk.
  */
-export interface Partition {
+export interface PartitionInputs {
   readonly count: number;
   /**
    * Returns one of the function's inputs for a document. Throws if evaluating that input failed.
    */
-  inputAt(index: number, input?: number): Value;
+  inputAt(index: number, input?: number): MaybeValue;
   /** Each document's value of the first sortBy field. The array is empty if there is no sortBy. */
-  readonly sortValues: readonly Value[];
+  readonly sortValues: readonly MaybeValue[];
   /** Returns whether a document has the same sort key as the previous document. */
   isTied(index: number): boolean;
   /** Returns the index range of a document's window. The end is exclusive. */
@@ -26,7 +26,7 @@ export interface Partition {
 }
 
 /** The stage options that determine whether a window function may be used. */
-export interface WindowUse {
+export interface WindowUsage {
   /** The number of fields in sortBy. */
   readonly sortFields: number;
   /** Whether `window` is given. */
@@ -37,7 +37,7 @@ export interface WindowFunction {
   /** The expressions that must be evaluated for each document. */
   readonly inputs: readonly Expression[];
   /** Throws if the function cannot be used with these options. The stage calls it once per use. */
-  checkUse(use: WindowUse): void;
+  checkUse(use: WindowUsage): void;
   /** Lazily yields one result for each document. */
-  evaluate(partition: Partition): Steps<BsonValue>;
+  evaluate(partition: PartitionInputs): Steps<BsonValue>;
 }

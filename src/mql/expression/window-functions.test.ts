@@ -1,9 +1,9 @@
 import { test } from "node:test";
-import { checkWindows } from "./test-windows.ts";
+import { checkWindowCases } from "./test-windows.ts";
 
 test("ranks of documents", () => {
   const points = "[[1, 0], [2, 0], [2, 0], [3, 0]]";
-  checkWindows([
+  checkWindowCases([
     { spec: '{"$rank": {}}', points, result: "[1, 2, 2, 4]" },
     { spec: '{"$denseRank": {}}', points, result: "[1, 2, 2, 3]" },
     { spec: '{"$documentNumber": {}}', points, result: "[1, 2, 3, 4]" },
@@ -24,7 +24,7 @@ test("ranks of documents", () => {
 test("$shift, $locf, $linearFill and $expMovingAvg", () => {
   const points = "[[0, 0], [1, null], [3, null], [4, 8], [5, null]]";
   const numbers = "[[0, 13], [1, 15.4], [2, 12], [3, 11.7]]";
-  checkWindows([
+  checkWindowCases([
     { spec: '{"$shift": {"output": "$x", "by": -1}}', points, result: "[null, 0, 1, 3, 4]" },
     {
       spec: '{"$shift": {"output": "$x", "by": 2, "default": "-"}}',

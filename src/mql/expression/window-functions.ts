@@ -4,15 +4,15 @@ import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { BsonDate, Decimal128, isDocument, isNumeric, typeName } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { isTurnDue } from "../pauses.ts";
+import { shouldPause } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import { showValue } from "../show-value.ts";
 import { compileExpression } from "./compile-expression.ts";
-import { interpolated, movingAverage } from "./interpolation.ts";
+import { interpolateNulls, movingAverage } from "./interpolation.ts";
 import { isNullish } from "./scope.ts";
-import type { Value } from "./scope.ts";
-import type { Partition, WindowFunction, WindowUse } from "./window-function.ts";
-import { covariance, derivative, integral } from "./window-numbers.ts";
+import type { MaybeValue } from "./scope.ts";
+import type { PartitionInputs, WindowFunction, WindowUsage } from "./window-function.ts";
+import { covarianceCompiler, compileDerivative, compileIntegral } from "./window-numbers.ts";
 import { windowParameters } from "./window-parameters.ts";
 
 type Compile = (argument: BsonValue, context: QueryContext, name: string) => WindowFunction;
@@ -25,10 +25,10 @@ const functions: ReadonlyMap<string, Compile> = new Map<string, Compile>([
   ["$expMovingAvg", compileMovingAverage],
   ["$linearFill", compileLinearFill],
   ["$locf", compileLastValue],
-  ["$derivative", derivative],
-  ["$integral", integral],
-  ["$covariancePop", covariance(0)],
-  ["$covarianceSamp", covariance(1)],
+  ["$derivative", compileDerivative],
+  ["$integral", compileIntegral],
+  ["$covariancePop", covarianceCompiler(0)],
+  ["$covarianceSamp", covarianceCompiler(1)],
 ]);
 
 /**
@@ -43,7 +43,9 @@ export function compileWindowFunction(
   return functions.get(name)?.(argument, context, name);
 }
 
-function ranking(rankOf: (index: number, partition: Partition, last: number) => number): Compile {
+function ranking(
+  rankOf: (index: number, partition: PartitionInputs, last: number) => number,
+): Compile {
   return (argument, _, name) => {
     if (!isDocument(argument) || argument.size > 0) {
       throw mqlError(5371603, `${name} must be specified with '{}' as the value`);
@@ -73,7 +75,7 @@ function ranking(rankOf: (index: number, partition: Partition, last: number) => 
  * Validates the use of a function over the whole partition, which requires `sortBy` and does not
  * allow `window`.
  */
-function checkSorted(name: string, { sortFields, hasWindow }: WindowUse): void {
+function checkSorted(name: string, { sortFields, hasWindow }: WindowUsage): void {
   if (hasWindow) {
     throw mqlError("FailedToParse", `'window' field is not allowed in ${name}`);
   }
@@ -193,30 +195,30 @@ function compileLinearFill(
     },
     *evaluate({ count, sortValues, inputAt }) {
       for (const value of sortValues) {
-        placeOf(value);
+        positionOf(value);
         checkSameType(value, sortValues[0]);
-        if (isTurnDue()) yield undefined;
+        if (shouldPause()) yield undefined;
       }
-      const placeAt = (index: number) => placeOf(sortValues[index]);
-      yield* interpolated({ count, placeAt, valueAt: (index) => numberOrNull(inputAt(index)) });
+      const placeAt = (index: number) => positionOf(sortValues[index]);
+      yield* interpolateNulls({ count, placeAt, valueAt: (index) => numberOrNull(inputAt(index)) });
     },
   };
 }
 
-function placeOf(value: Value): BsonNumber {
+function positionOf(value: MaybeValue): BsonNumber {
   if (value instanceof BsonDate) return BigInt(value.ms);
   if (isNumeric(value)) return value;
   const text = "$linearFill: the sortBy field must be numeric or a date, but found";
   throw mqlError("TypeMismatch", `${text} ${typeName(value)}`);
 }
 
-function checkSameType(a: Value, b: Value): void {
+function checkSameType(a: MaybeValue, b: MaybeValue): void {
   if (a instanceof BsonDate === b instanceof BsonDate) return;
   const text = "$linearFill: the sortBy field must not mix dates and numbers";
   throw mqlError("TypeMismatch", text);
 }
 
-function numberOrNull(value: Value): BsonNumber | null {
+function numberOrNull(value: MaybeValue): BsonNumber | null {
   if (isNullish(value)) return null;
   if (isNumeric(value)) return value;
   const text = "Value to be filled must be numeric or nullish, but found";

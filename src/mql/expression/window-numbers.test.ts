@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkWindows, evaluated } from "./test-windows.ts";
+import { checkWindowCases, evaluateWindowCase } from "./test-windows.ts";
 
 test("$derivative and $integral", () => {
   const points = "[[0, 100], [2, 105], [4, 107], [6, -100]]";
   const dates = `[[{"$date": 0}, 0], [{"$date": 2}, 2], [{"$date": 4}, 4], [{"$date": 6}, 6]]`;
   const window = [1, 0] as const;
-  checkWindows([
+  checkWindowCases([
     {
       spec: '{"$derivative": {"input": "$y"}}',
       points,
@@ -43,13 +43,18 @@ test("$derivative and $integral", () => {
 test("covariances, including large sliding windows", () => {
   const points = "[[0, 0], [2, 2]]";
   const pair = '["$x", "$y"]';
-  checkWindows([
+  checkWindowCases([
     { spec: `{"$covariancePop": ${pair}}`, points, window: [1, 0], result: "[0.0, 1.0]" },
     { spec: `{"$covarianceSamp": ${pair}}`, points, window: [1, 0], result: "[null, 2.0]" },
   ]);
   const many = Array.from({ length: 300 }, (_, at) => [at, (at * 7919) % 101]);
   const spec = `{"$covariancePop": ${pair}}`;
-  const all = evaluated({ spec, points: JSON.stringify(many), window: [99, 0], result: "" });
+  const all = evaluateWindowCase({
+    spec,
+    points: JSON.stringify(many),
+    window: [99, 0],
+    result: "",
+  });
   const last = many.slice(-100);
   const mean = (at: 0 | 1) => last.reduce((sum, each) => sum + (each[at] as number), 0) / 100;
   const x = mean(0);

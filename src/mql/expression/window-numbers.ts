@@ -6,14 +6,14 @@ import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { BsonDate, toBsonDouble, isArray, isNumeric, typeName } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { isTurnDue } from "../pauses.ts";
+import { shouldPause } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Steps } from "../steps.ts";
 import { compileExpression } from "./compile-expression.ts";
 import type { Expression } from "./expression.ts";
 import { isNullish } from "./scope.ts";
-import type { Value } from "./scope.ts";
-import type { Partition, WindowFunction, WindowUse } from "./window-function.ts";
+import type { MaybeValue } from "./scope.ts";
+import type { PartitionInputs, WindowFunction, WindowUsage } from "./window-function.ts";
 import { windowParameters } from "./window-parameters.ts";
 
 /**
@@ -55,12 +55,12 @@ function slopeOf(argument: BsonValue, context: QueryContext, name: string): Slop
   return { input: compileExpression(input, context), unit: length };
 }
 
-function checkOneField(name: string, { sortFields }: WindowUse): void {
+function checkOneField(name: string, { sortFields }: WindowUsage): void {
   if (sortFields === 1) return;
   throw mqlError("FailedToParse", `${name} requires a sortBy of one field`);
 }
 
-export function derivative(
+export function compileDerivative(
   argument: BsonValue,
   context: QueryContext,
   name: string,
@@ -79,7 +79,7 @@ export function derivative(
         const [start, end] = windowOf(index);
         if (end - start < 2) return null;
         const [x0, x1] = [start, end - 1].map((at) => {
-          return placeOf(sortValues[at], { name, unit, codes: [5624900, 5624901] });
+          return positionOf(sortValues[at], { name, unit, codes: [5624900, 5624901] });
         }) as [BsonNumber, BsonNumber];
         const rise = riseOf(inputAt(start), inputAt(end - 1));
         const run = subtract(x1, x0);
@@ -91,13 +91,13 @@ export function derivative(
   };
 }
 
-function riseOf(from: Value, to: Value): BsonNumber | null {
+function riseOf(from: MaybeValue, to: MaybeValue): BsonNumber | null {
   if (isNullish(from) || isNullish(to)) return null;
   if (isNumeric(from) && isNumeric(to)) return subtract(to, from);
   throw mqlError("TypeMismatch", `can't $subtract ${typeName(from)} from ${typeName(to)}`);
 }
 
-interface PlaceRule {
+interface PositionRule {
   readonly name: string;
   readonly unit: number | undefined;
   /**
@@ -107,7 +107,7 @@ interface PlaceRule {
   readonly codes: readonly [number, number];
 }
 
-function placeOf(value: Value, { name, unit, codes }: PlaceRule): BsonNumber {
+function positionOf(value: MaybeValue, { name, unit, codes }: PositionRule): BsonNumber {
   if (unit !== undefined) {
     if (value instanceof BsonDate) return BigInt(value.ms);
     const text = `${name} with 'unit' expects the sortBy field to be a Date, but found`;
@@ -121,7 +121,7 @@ function placeOf(value: Value, { name, unit, codes }: PlaceRule): BsonNumber {
 /**
  * The running state of a sliding window. Documents are added at its end and removed at its start.
  */
-interface Content {
+interface SlidingState {
   add(index: number): void;
   remove(index: number): void;
   clear(): void;
@@ -131,16 +131,20 @@ interface Content {
  * Windows up to this size are recomputed from scratch, because repeated adding and removing
  * accumulates rounding errors.
  */
-const ANEW_MAX = 64;
+const RECOMPUTE_MAX = 64;
 const ENTRY_WORK = 8;
 
 /** Slides the window over a partition and yields the result for each document. */
-function* slide(partition: Partition, content: Content, result: () => BsonValue): Steps<BsonValue> {
+function* slide(
+  partition: PartitionInputs,
+  content: SlidingState,
+  result: () => BsonValue,
+): Steps<BsonValue> {
   let start = 0;
   let end = 0;
   for (let index = 0; index < partition.count; index++) {
     const [first, last] = partition.windowOf(index);
-    const isAnew = first !== start && last - first <= ANEW_MAX;
+    const isAnew = first !== start && last - first <= RECOMPUTE_MAX;
     if (isAnew || first < start || last < end || first >= end) {
       content.clear();
       start = end = first;
@@ -149,7 +153,7 @@ function* slide(partition: Partition, content: Content, result: () => BsonValue)
       if (end < last) content.add(end++);
       else content.remove(start++);
       countWork(ENTRY_WORK);
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
     }
     yield result();
   }
@@ -165,14 +169,22 @@ function areaBetween(a: Point, b: Point): BsonNumber {
   return divide(multiply(add(a.y, b.y), subtract(b.x, a.x)), 2);
 }
 
-export function integral(argument: BsonValue, context: QueryContext, name: string): WindowFunction {
+export function compileIntegral(
+  argument: BsonValue,
+  context: QueryContext,
+  name: string,
+): WindowFunction {
   const { input, unit } = slopeOf(argument, context, name);
   return {
     inputs: [input],
     checkUse: (use) => checkOneField(name, use),
     evaluate(partition) {
       const area = new Area((index) => {
-        const x = placeOf(partition.sortValues[index], { name, unit, codes: [5423901, 5423902] });
+        const x = positionOf(partition.sortValues[index], {
+          name,
+          unit,
+          codes: [5423901, 5423902],
+        });
         const y = partition.inputAt(index);
         return isNumeric(y) ? { x, y } : undefined;
       });
@@ -185,7 +197,7 @@ export function integral(argument: BsonValue, context: QueryContext, name: strin
   };
 }
 
-class Area implements Content {
+class Area implements SlidingState {
   readonly #pointAt: (index: number) => Point | undefined;
   /** Indexes of the points that were added; those from #first on are in the window. */
   #held: number[] = [];
@@ -232,7 +244,7 @@ class Area implements Content {
  * Returns the compiler of a covariance function. `missing` is Bessel's correction: 1 for a sample,
  * and 0 for a population.
  */
-export function covariance(missing: 0 | 1) {
+export function covarianceCompiler(missing: 0 | 1) {
   return (argument: BsonValue, context: QueryContext, name: string): WindowFunction => {
     if (!isArray(argument) || argument.length !== 2) {
       throw mqlError("FailedToParse", `${name} takes an array of two expressions`);
@@ -255,7 +267,7 @@ export function covariance(missing: 0 | 1) {
 
 type Pair = readonly [x: number, y: number] | undefined;
 
-class Covariance implements Content {
+class Covariance implements SlidingState {
   readonly #pairAt: (index: number) => Pair;
   #count = 0;
   #meanX = 0;

@@ -1,10 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BsonValue } from "../../bson/types.ts";
-import { checkElements, checkText, limited, LimitedSteps, Work } from "./work.ts";
+import {
+  checkElementCount,
+  checkStringLength,
+  checkValueSize,
+  IncrementalSizeCheck,
+  ExpressionBudget,
+} from "./work.ts";
 
-test("Work limits the iterations per document if the expression has loops", () => {
-  const work = new Work();
+test("ExpressionBudget limits the iterations per document if the expression has loops", () => {
+  const work = new ExpressionBudget();
   work.count(1e9);
   work.expectLoop();
   work.begin();
@@ -17,16 +23,16 @@ test("Work limits the iterations per document if the expression has loops", () =
 
 test("values that no document could hold are refused", () => {
   let value: BsonValue = "x".repeat(1000);
-  const steps = new LimitedSteps("$reduce");
+  const steps = new IncrementalSizeCheck("$reduce");
   for (let at = 0; at < 10; at++) {
     value = [value, value];
     steps.check(value);
-    assert.equal(limited(value, "$let"), value);
+    assert.equal(checkValueSize(value, "$let"), value);
   }
   for (let at = 0; at < 10; at++) value = [value, value];
   const large = value;
-  assert.throws(() => limited(large, "$let"), /Result of \$let is larger/);
+  assert.throws(() => checkValueSize(large, "$let"), /Result of \$let is larger/);
   assert.throws(() => steps.check(large), /Result of \$reduce is larger/);
-  assert.throws(() => checkElements(5_000_001, "$range"), /\$range would use too much memory/);
-  assert.throws(() => checkText(2 ** 27, "$concat"), /Result of \$concat is larger/);
+  assert.throws(() => checkElementCount(5_000_001, "$range"), /\$range would use too much memory/);
+  assert.throws(() => checkStringLength(2 ** 27, "$concat"), /Result of \$concat is larger/);
 });

@@ -13,13 +13,13 @@ import {
 import { isArray } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { checkpoint, isInterruptible, keepBytes } from "../pauses.ts";
+import { interruptIfOverBudget, isInterruptible, trackRetainedBytes } from "../pauses.ts";
 
 /**
  * The maximum number of loop iterations per document when evaluation cannot pause. They take about
  * a second.
  */
-const ROUNDS_MAX = 10_000_000;
+const ITERATIONS_MAX = 10_000_000;
 const COPIES_PER_ROUND = 64;
 /**
  * The maximum length of an array. A longer array would not fit in a document even if it held only
@@ -40,13 +40,13 @@ const NESTED_BYTES = 100;
 const NESTED_FACTOR = 3;
 
 /** Counts the loop iterations of one expression, to enforce its limit and to trigger pauses. */
-export class Work {
+export class ExpressionBudget {
   /**
    * The number of operators, references and constants compiled so far. Slow operators count as
    * several.
    */
   nodes = 0;
-  #left = ROUNDS_MAX;
+  #left = ITERATIONS_MAX;
   #isCounted = false;
 
   /** Enables the iteration limit. It is called when a loop is compiled. */
@@ -65,30 +65,30 @@ export class Work {
 
   /** Resets the limit for a new document. */
   begin(): void {
-    this.#left = ROUNDS_MAX;
+    this.#left = ITERATIONS_MAX;
   }
 
   /** Counts iterations. The limit applies only if the expression has loops and cannot pause. */
   count(rounds = 1): void {
     countWork(rounds);
-    checkpoint();
+    interruptIfOverBudget();
     if (!this.#isCounted) return;
     this.#left -= rounds;
     if (this.#left < 0 && !isInterruptible()) {
-      throw mqlError("ExceededMemoryLimit", `Expression needs more than ${ROUNDS_MAX} steps`);
+      throw mqlError("ExceededMemoryLimit", `Expression needs more than ${ITERATIONS_MAX} steps`);
     }
   }
 }
 
 /** Throws for a number of elements that no document could hold. */
-export function checkElements(count: number, name: string): void {
+export function checkElementCount(count: number, name: string): void {
   if (count <= ELEMENTS_MAX) return;
   const text = `${name} would use too much memory: ${count} elements, at most ${ELEMENTS_MAX}`;
   throw mqlError("ExceededMemoryLimit", text);
 }
 
 /** Throws if a string of this length would not fit in a document. */
-export function checkText(length: number, name: string): void {
+export function checkStringLength(length: number, name: string): void {
   if (length > INTERMEDIATE_VALUE_BYTES_MAX) throw tooLarge(name);
 }
 
@@ -96,7 +96,7 @@ export function checkText(length: number, name: string): void {
  * Returns the value, or throws if it is too large. Operators that let a value be embedded more than
  * once must call this.
  */
-export function limited<T extends BsonValue | undefined>(value: T, name: string): T {
+export function checkValueSize<T extends BsonValue | undefined>(value: T, name: string): T {
   if (
     value !== undefined &&
     !isFlat(value) &&
@@ -107,10 +107,10 @@ export function limited<T extends BsonValue | undefined>(value: T, name: string)
 }
 
 /**
- * Checks sizes like limited(), for a sequence of values that are each built from the previous
- * value, as in $reduce.
+ * Checks sizes like checkValueSize(), for a sequence of values that are each built from the
+ * previous value, as in $reduce.
  */
-export class LimitedSteps {
+export class IncrementalSizeCheck {
   readonly #name: string;
   readonly #meter = new BsonSizeCache();
 
@@ -125,7 +125,7 @@ export class LimitedSteps {
 }
 
 /** Collects the results of a loop, and throws as soon as they become too large. */
-export class LimitedArray {
+export class SizeLimitedArray {
   readonly values: BsonValue[] = [];
   readonly #name: string;
   #bytes = 0;
@@ -137,10 +137,10 @@ export class LimitedArray {
 
   push(value: BsonValue): void {
     this.values.push(value);
-    if (typeof value === "number") return keepBytes(SLOT_BYTES);
+    if (typeof value === "number") return trackRetainedBytes(SLOT_BYTES);
     const hasParts = isDocumentOrArray(value);
     const bytes = estimateBsonSize(value);
-    keepBytes(hasParts ? NESTED_BYTES + NESTED_FACTOR * bytes : SLOT_BYTES + bytes);
+    trackRetainedBytes(hasParts ? NESTED_BYTES + NESTED_FACTOR * bytes : SLOT_BYTES + bytes);
     if (hasParts) this.#bytesMax = INTERMEDIATE_VALUE_BYTES_MAX;
     this.#bytes += bytes;
     if (this.#bytes > this.#bytesMax) throw tooLarge(this.#name);

@@ -7,7 +7,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
 import { compareTest } from "./compare-test.ts";
 import type { CompareOperator } from "./filter-node.ts";
-import { MISSING } from "./value-test.ts";
+import { MISSING_TYPE } from "./value-test.ts";
 
 const holds: Readonly<Record<CompareOperator, (order: number) => boolean>> = {
   eq: (order) => order === 0,
@@ -62,7 +62,7 @@ test("NaN is equal to itself, and neither above nor below other numbers", () => 
 
 test("null is equal to missing, and everything is between MinKey and MaxKey", () => {
   const isMissing = (operator: CompareOperator, value: BsonValue) => {
-    return compareTest({ operator, value })(Buffer.alloc(0), MISSING, 0);
+    return compareTest({ operator, value })(Buffer.alloc(0), MISSING_TYPE, 0);
   };
   assert.deepEqual(
     operators.filter((each) => isMissing(each, null)),

@@ -20,12 +20,19 @@ import {
   bsonTypeOf,
 } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { PIECE_LENGTH } from "../collation-pieces.ts";
+import { FOLD_PIECE_LENGTH } from "../collation-pieces.ts";
 import { compareInSteps } from "../compare-large.ts";
-import { interruptible, isLargeRaw } from "../large-values.ts";
-import type { Working } from "../steps.ts";
+import { runInterruptibly, isLargeRaw } from "../large-values.ts";
+import type { Pausable } from "../steps.ts";
 import type { CompareOperator } from "./filter-node.ts";
-import { always, isString, MISSING, never, textAt, valueAt } from "./value-test.ts";
+import {
+  matchAlways,
+  isStringType,
+  MISSING_TYPE,
+  matchNever,
+  textAt,
+  valueAt,
+} from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 
 /** Returns whether a comparison result (negative, 0 or positive) satisfies an operator. */
@@ -52,10 +59,10 @@ export function compareTest(comparison: Comparison): ValueTest {
   if (type === bsonTypes.null) return nullTest(operator);
   if (type === bsonTypes.minKey || type === bsonTypes.maxKey) return keyTest(operator, type);
   if (isNumeric(value)) {
-    const number = exactNumber(value);
+    const number = toExactDouble(value);
     return number === undefined ? otherTest(comparison) : numberTest(operator, number);
   }
-  if (isString(type)) {
+  if (isStringType(type)) {
     const text = value instanceof BsonSymbol ? value.text : (value as string);
     if (compareText !== undefined) return collatedTest(operator, text, compareText);
     return operator === "eq" ? sameText(text) : textTest(operator, text);
@@ -66,22 +73,22 @@ export function compareTest(comparison: Comparison): ValueTest {
 }
 
 function nullTest(operator: CompareOperator): ValueTest {
-  if (operator === "gt" || operator === "lt") return never;
-  return (_bytes, type) => type === bsonTypes.null || type === MISSING;
+  if (operator === "gt" || operator === "lt") return matchNever;
+  return (_bytes, type) => type === bsonTypes.null || type === MISSING_TYPE;
 }
 
 /** Builds a comparison with MinKey or MaxKey, which are comparable with all types. */
 function keyTest(operator: CompareOperator, key: number): ValueTest {
   const isOutside = key === bsonTypes.maxKey ? operator.startsWith("l") : operator.startsWith("g");
   if (operator === "gte" || operator === "lte") {
-    return isOutside ? always : (_bytes, type) => type === key;
+    return isOutside ? matchAlways : (_bytes, type) => type === key;
   }
   if (operator === "eq") return (_bytes, type) => type === key;
-  return isOutside ? (_bytes, type) => type !== key : never;
+  return isOutside ? (_bytes, type) => type !== key : matchNever;
 }
 
 /** Converts a number to a double. Returns undefined if no double represents it exactly. */
-export function exactNumber(value: number | bigint | Double | Decimal128): number | undefined {
+export function toExactDouble(value: number | bigint | Double | Decimal128): number | undefined {
   if (typeof value === "number") return value;
   if (value instanceof Double) return value.value;
   const nearest = typeof value === "bigint" ? Number(value) : decimalToDouble(value);
@@ -147,7 +154,7 @@ function textTest(operator: CompareOperator, text: string): ValueTest {
   const wanted = Buffer.from(text, "utf8");
   const accepts = accepting[operator];
   return (bytes, type, at) => {
-    if (!isString(type)) return false;
+    if (!isStringType(type)) return false;
     const length = int32At(bytes, at) - 1;
     const common = Math.min(length, wanted.length);
     for (let each = 0; each < common; each++) {
@@ -165,13 +172,13 @@ function collatedTest(
 ): ValueTest {
   const accepts = accepting[operator];
   // The string is decoded inside the generator, so that decoding is not repeated after each pause.
-  function* compareLong(bytes: Buffer, at: number): Working<number> {
+  function* compareLong(bytes: Buffer, at: number): Pausable<number> {
     return yield* compareInSteps(textAt(bytes, at), text, compareText);
   }
   return (bytes, type, at) => {
-    if (!isString(type)) return false;
-    if (text.length > PIECE_LENGTH && int32At(bytes, at) > PIECE_LENGTH) {
-      return accepts(interruptible(compareLong(bytes, at)));
+    if (!isStringType(type)) return false;
+    if (text.length > FOLD_PIECE_LENGTH && int32At(bytes, at) > FOLD_PIECE_LENGTH) {
+      return accepts(runInterruptibly(compareLong(bytes, at)));
     }
     return accepts(compareText(textAt(bytes, at), text));
   };
@@ -203,7 +210,7 @@ function otherTest({ operator, value, compareText }: Comparison): ValueTest {
   const accepts = accepting[operator];
   const wanted = classOfType(bsonTypeOf(value));
   return (bytes, type, at) => {
-    if (type === MISSING || classOfType(type) !== wanted) return false;
+    if (type === MISSING_TYPE || classOfType(type) !== wanted) return false;
     const raw = { bytes, type, at, end: endOfValue(bytes, type, at) };
     if (isLargeRaw(raw)) return accepts(compareRaw(raw, value, compareText));
     const found = readValue(raw);

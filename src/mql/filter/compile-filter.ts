@@ -9,38 +9,45 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import type { QueryContext } from "../query-context.ts";
 import { compareTest } from "./compare-test.ts";
-import { checkShapesIn, distanceOf, scoreOf } from "./document-rank.ts";
+import { checkFilterShapeSizes, compileNearDistance, compileTextScore } from "./document-rank.ts";
 import { fieldsTest } from "./field-test.ts";
 import type { Filter } from "./filter.ts";
 import type { FilterNode } from "./filter-node.ts";
 import { geoTest } from "./geo/geo-test.ts";
-import { isNear, nearTest } from "./geo/near-distance.ts";
-import { inTest } from "./in-test.ts";
-import { isTrue, refuse } from "./parse-conditions.ts";
+import { isNearCondition, nearTest } from "./geo/near-distance.ts";
+import { membershipTest } from "./in-test.ts";
+import { isTruthy, operatorError } from "./parse-conditions.ts";
 import { parseFilter } from "./parse-filter.ts";
 import { pathTest } from "./path-test.ts";
-import type { MatchPlace } from "./path-test.ts";
+import type { MatchPosition } from "./path-test.ts";
 import { bitsTest, modTest, sizeTest, typeTest } from "./property-tests.ts";
 import { regexTest } from "./regex-test.ts";
 import { schemaTest } from "./schema/schema-test.ts";
-import { textSearch } from "./text/text-search.ts";
-import { afterName, allOf, always, anyOf, MISSING, never } from "./value-test.ts";
+import { compileTextSearch } from "./text/text-search.ts";
+import {
+  offsetAfterName,
+  allOf,
+  matchAlways,
+  anyOf,
+  MISSING_TYPE,
+  matchNever,
+} from "./value-test.ts";
 import type { DocumentTest, ValueTest } from "./value-test.ts";
-import { compileScript } from "./where/compile-script.ts";
+import { compileWhereScript } from "./where/compile-script.ts";
 
 /** Throws an mqlError for a filter that is not valid. */
 export function compileFilter(filter: BsonDocument, context: QueryContext): Filter {
-  return filterOf(parseFilter(filter), context);
+  return compileFilterNode(parseFilter(filter), context);
 }
 
 /** Works like compileFilter(), but takes a filter that is already parsed. */
-export function filterOf(node: FilterNode, context: QueryContext): Filter {
-  checkShapesIn(node, context);
+export function compileFilterNode(node: FilterNode, context: QueryContext): Filter {
+  checkFilterShapeSizes(node, context);
   const compiler = new FilterCompiler(context);
   const test = compiler.document(node);
   let position: ((document: Buffer) => number | undefined) | undefined;
-  const textScore = scoreOf(node, context);
-  const distance = distanceOf(node, context);
+  const textScore = compileTextScore(node, context);
+  const distance = compileNearDistance(node, context);
   return {
     node,
     // $minDistance applies to the nearest of a document's locations, so it is not enough that some
@@ -70,11 +77,11 @@ type LeafNode = Exclude<
 >;
 
 /** The kinds of conditions that test an array as a whole instead of each element. */
-const aboutArrays = new Set(["exists", "size", "elementDocument", "elementValue"]);
+const wholeArrayKinds = new Set(["exists", "size", "elementDocument", "elementValue"]);
 
 class FilterCompiler {
   readonly #context: QueryContext;
-  readonly #place: MatchPlace = { position: -1 };
+  readonly #matchPosition: MatchPosition = { position: -1 };
 
   constructor(context: QueryContext) {
     this.#context = context;
@@ -101,12 +108,16 @@ class FilterCompiler {
       case "expression": {
         const expression = compileExpression(node.expression, this.#context);
         const { variables } = this.#context;
-        return { field: undefined, test: (bytes) => isTrue(expression.evaluate(bytes, variables)) };
+        return {
+          field: undefined,
+          test: (bytes) => isTruthy(expression.evaluate(bytes, variables)),
+        };
       }
       case "script": {
         const { scriptMs } = this.#context;
-        if (scriptMs === undefined) throw refuse("$where", "$where is not allowed in this context");
-        const test = compileScript(node.script, scriptMs);
+        if (scriptMs === undefined)
+          throw operatorError("$where", "$where is not allowed in this context");
+        const test = compileWhereScript(node.script, scriptMs);
         return { field: undefined, test: (bytes, at) => test(readDocument(bytes, at)) };
       }
       case "schema": {
@@ -116,7 +127,7 @@ class FilterCompiler {
       case "text":
         return {
           field: undefined,
-          test: textSearch(node.search, this.#context.searchIndexes?.text).matches,
+          test: compileTextSearch(node.search, this.#context.searchIndexes?.text).matches,
         };
       default: {
         const [field = "", ...rest] = node.path.split(".");
@@ -127,7 +138,11 @@ class FilterCompiler {
 
   #atPath(node: LeafNode, rest: readonly string[]): ValueTest {
     const test = this.#leaf(node);
-    return pathTest(rest, { test, opensArrays: !aboutArrays.has(node.kind), place: this.#place });
+    return pathTest(rest, {
+      test,
+      opensArrays: !wholeArrayKinds.has(node.kind),
+      place: this.#matchPosition,
+    });
   }
 
   /** Compiles the condition on a single value, ignoring the node's path. */
@@ -137,7 +152,7 @@ class FilterCompiler {
       case "compare":
         return compareTest({ ...node, compareText: collation?.compareText });
       case "in": {
-        const values = inTest(node.values, collation);
+        const values = membershipTest(node.values, collation);
         return node.regexes.length === 0
           ? values
           : anyOf([values, ...node.regexes.map((regex) => regexTest(regex))]);
@@ -145,7 +160,7 @@ class FilterCompiler {
       case "regex":
         return regexTest(node.regex);
       case "exists":
-        return (_bytes, type) => type !== MISSING;
+        return (_bytes, type) => type !== MISSING_TYPE;
       case "type":
         return typeTest(node.types);
       case "size":
@@ -163,7 +178,7 @@ class FilterCompiler {
       case "elementValue":
         return this.#elementTest(this.#value(node.filter));
       case "geo":
-        return isNear(node.shape) ? nearTest(node.shape) : geoTest(node.shape);
+        return isNearCondition(node.shape) ? nearTest(node.shape) : geoTest(node.shape);
     }
   }
 
@@ -182,9 +197,9 @@ class FilterCompiler {
       case "not":
         return negatedValue(this.#value(node.filter));
       case "always":
-        return always;
+        return matchAlways;
       case "never":
-        return never;
+        return matchNever;
       case "expression":
       case "script":
       case "schema":
@@ -202,14 +217,14 @@ class FilterCompiler {
    * element's index.
    */
   #elementTest(test: ValueTest): ValueTest {
-    const place = this.#place;
+    const place = this.#matchPosition;
     return (bytes, type, at) => {
       if (type !== bsonTypes.array) return false;
       let next = at + 4;
       for (let each = 0; ; each++) {
         const element = bytes[next] as number;
         if (element === 0) return false;
-        const valueAt = afterName(bytes, next + 1);
+        const valueAt = offsetAfterName(bytes, next + 1);
         if (test(bytes, element, valueAt)) {
           place.position = each;
           return true;
@@ -236,7 +251,7 @@ class FilterCompiler {
     }
     if (!("path" in node)) return () => undefined;
     const test = this.document(node);
-    const place = this.#place;
+    const place = this.#matchPosition;
     return (document) => {
       place.position = -1;
       return test(document, 0) && place.position >= 0 ? place.position : undefined;

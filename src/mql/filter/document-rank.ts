@@ -6,11 +6,11 @@ import type { QueryContext } from "../query-context.ts";
 import type { FilterNode } from "./filter-node.ts";
 import { checkQueryGeometries } from "./geo/check-geometry.ts";
 import { checkShapeSizes } from "./geo/check-shape-sizes.ts";
-import { indexKindsFor, isNear, parseNear } from "./geo/near-distance.ts";
-import { nearestPlace } from "./geo/nearest-place.ts";
-import { refuse } from "./geo/place.ts";
+import { indexKindsFor, isNearCondition, parseNear } from "./geo/near-distance.ts";
+import { nearestLocationFinder } from "./geo/nearest-place.ts";
+import { geoError } from "./geo/place.ts";
 import { checkGeoIndex, checkTextPrefix } from "./search-indexes.ts";
-import { textSearch } from "./text/text-search.ts";
+import { compileTextSearch } from "./text/text-search.ts";
 
 type Rank<T> = ((document: Buffer) => T) | undefined;
 
@@ -18,7 +18,7 @@ type Rank<T> = ((document: Buffer) => T) | undefined;
  * Throws if the geo shapes of a query are too large. Stored validators and partial filters are
  * exempt, because they must always compile.
  */
-export function checkShapesIn(node: FilterNode, { searchIndexes }: QueryContext): void {
+export function checkFilterShapeSizes(node: FilterNode, { searchIndexes }: QueryContext): void {
   if (searchIndexes === undefined) return;
   const geo = nodesIn(node).filter((each) => each.kind === "geo");
   if (geo.length > 0) checkShapeSizes(geo.map(({ shape }) => shape));
@@ -28,34 +28,34 @@ export function checkShapesIn(node: FilterNode, { searchIndexes }: QueryContext)
  * Returns a function that computes the distance to a document's nearest location, or undefined if
  * the filter has no $near.
  */
-export function distanceOf(
+export function compileNearDistance(
   node: FilterNode,
   { searchIndexes }: QueryContext,
 ): Rank<number | undefined> {
   const geo = nodesIn(node).filter((each) => each.kind === "geo");
   // Only queries are validated, because a stored validator or partial filter must always compile.
   if (searchIndexes !== undefined) checkQueryGeometries(geo.map(({ shape }) => shape));
-  const all = geo.filter(({ shape }) => isNear(shape));
+  const all = geo.filter(({ shape }) => isNearCondition(shape));
   const [near] = all;
   if (near === undefined) return undefined;
-  if (all.length > 1) throw refuse("Too many geoNear expressions");
+  if (all.length > 1) throw geoError("Too many geoNear expressions");
   const conjuncts = conjunctsOf(node);
-  if (!conjuncts.includes(near)) throw refuse("geo $near must be top-level expr");
+  if (!conjuncts.includes(near)) throw geoError("geo $near must be top-level expr");
   const { path, shape } = near;
   if (searchIndexes !== undefined) {
     checkGeoIndex(searchIndexes, { path, kinds: indexKindsFor(shape) }, conjuncts);
   }
-  const nearest = nearestPlace(path, parseNear(shape));
+  const nearest = nearestLocationFinder(path, parseNear(shape));
   return (document) => nearest(document)?.distance;
 }
 
-export function scoreOf(node: FilterNode, { searchIndexes }: QueryContext): Rank<number> {
+export function compileTextScore(node: FilterNode, { searchIndexes }: QueryContext): Rank<number> {
   const all = nodesIn(node).filter((each) => each.kind === "text");
   const [text] = all;
   if (text?.kind !== "text") return undefined;
-  if (all.length > 1) throw refuse("Too many text expressions");
+  if (all.length > 1) throw geoError("Too many text expressions");
   const index = searchIndexes?.text;
-  const { score } = textSearch(text.search, index);
+  const { score } = compileTextSearch(text.search, index);
   if (index !== undefined) checkTextPrefix(index, conjunctsOf(node));
   return score;
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { encodeDocument } from "../../bson/write.ts";
 import { compareTest } from "./compare-test.ts";
 import { fieldsTest } from "./field-test.ts";
-import { MISSING } from "./value-test.ts";
+import { MISSING_TYPE } from "./value-test.ts";
 
 const fields = Array.from({ length: 70 }, (_, at) => [`f${at}`, at] as const);
 const document = encodeDocument(new Map(fields));
@@ -26,7 +26,7 @@ test("fieldsTest() distinguishes names with a common prefix, and tests missing f
   const seen: string[] = [];
   const visit = (name: string) => ({
     name,
-    test: (_bytes: Buffer, type: number) => seen.push(`${name} ${type === MISSING}`) > 0,
+    test: (_bytes: Buffer, type: number) => seen.push(`${name} ${type === MISSING_TYPE}`) > 0,
   });
   const alike = encodeDocument(
     new Map([

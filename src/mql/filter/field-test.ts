@@ -1,6 +1,6 @@
 /** Finds several fields of an encoded document in one pass and tests their values. */
 import { endOfValue } from "../../bson/read.ts";
-import { afterName, hasBytesAt, MISSING } from "./value-test.ts";
+import { offsetAfterName, hasBytesAt, MISSING_TYPE } from "./value-test.ts";
 import type { DocumentTest, ValueTest } from "./value-test.ts";
 
 export interface FieldTest {
@@ -40,14 +40,14 @@ function oneField({ name: text, test }: FieldTest): DocumentTest {
     let next = at + 4;
     for (;;) {
       const type = bytes[next++] as number;
-      if (type === 0) return test(bytes, MISSING, next);
+      if (type === 0) return test(bytes, MISSING_TYPE, next);
       let same = 0;
       while (same < length && bytes[next] === name[same]) {
         next++;
         same++;
       }
       if (same === length) return test(bytes, type, next);
-      next = endOfValue(bytes, type, afterName(bytes, next));
+      next = endOfValue(bytes, type, offsetAfterName(bytes, next));
     }
   };
 }
@@ -72,7 +72,7 @@ function severalFields(fields: readonly FieldTest[]): DocumentTest {
       const type = bytes[next++] as number;
       if (type === 0) break;
       let open = (candidates[(bytes[next] as number) & LETTER_MASK] as number) & wanted;
-      const valueAt = afterName(bytes, next);
+      const valueAt = offsetAfterName(bytes, next);
       while (open !== 0) {
         const each = 31 - Math.clz32(open);
         if (hasBytesAt(bytes, next, names[each] as Buffer)) {
@@ -87,7 +87,7 @@ function severalFields(fields: readonly FieldTest[]): DocumentTest {
     }
     while (wanted !== 0) {
       const each = 31 - Math.clz32(wanted);
-      if (!(tests[each] as ValueTest)(bytes, MISSING, next)) return false;
+      if (!(tests[each] as ValueTest)(bytes, MISSING_TYPE, next)) return false;
       wanted &= ~(1 << each);
     }
     return true;

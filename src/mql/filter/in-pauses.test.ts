@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
 import { LENGTH, paused, pausedResults } from "../../../test/support/paused-steps.ts";
 import { makeCollation } from "../make-collation.ts";
-import { pausing } from "../pauses.ts";
+import { computeWithPauses } from "../pauses.ts";
 import { compileFilter } from "./compile-filter.ts";
 
 const english = makeCollation(documentOf({ locale: "en" }));
@@ -30,7 +30,7 @@ test("a $in that is compiled inside of an interruptible call finishes", () => {
   const filter = documentOf({ v: { $in: Array.from({ length: LENGTH }, (_, at) => at) } });
   const matches = (document: Buffer) => compileFilter(filter, { now: 0 }).matches(document);
   function* steps() {
-    yield yield* pausing(matches, encoded({ v: 5 }));
+    yield yield* computeWithPauses(matches, encoded({ v: 5 }));
   }
   assert.deepEqual(paused(steps(), "$in", 10 * LENGTH), [true]);
 });

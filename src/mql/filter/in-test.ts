@@ -9,15 +9,15 @@ import { orderedKey, orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { endOfValue, int32At, int64NumberAt } from "../../bson/read.ts";
 import { bsonTypes, isNumeric, ObjectId, bsonTypeOf } from "../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
-import { PIECE_LENGTH } from "../collation-pieces.ts";
+import { FOLD_PIECE_LENGTH } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
-import { orderOf } from "../compare-large.ts";
+import { compareOrSteps } from "../compare-large.ts";
 import { isLargeRaw, isLargeValue } from "../large-values.ts";
-import { isTurnDue, lazyInSteps } from "../pauses.ts";
+import { shouldPause, lazyInSteps } from "../pauses.ts";
 import { sortedInSteps } from "../sorted-runs.ts";
-import type { Working } from "../steps.ts";
-import { exactNumber } from "./compare-test.ts";
-import { comparerOf, isString, MISSING, textAt } from "./value-test.ts";
+import type { Pausable } from "../steps.ts";
+import { toExactDouble } from "./compare-test.ts";
+import { rawValueComparator, isStringType, MISSING_TYPE, textAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 
 /** The cost, in work units, of adding a value to a large set. */
@@ -28,7 +28,7 @@ const VALUE_WORK = 4;
  * set for each type is built on first use, because most filters need only one set, and filters that
  * are only validated need none.
  */
-export function inTest(values: BsonArray, collation?: Collation): ValueTest {
+export function membershipTest(values: BsonArray, collation?: Collation): ValueTest {
   const numbers = lazyInSteps(() => numbersOf(values));
   const sortedTexts = lazyInSteps(() => sortedBy(values.filter(isText), collation));
   const sortedNested = lazyInSteps(() => sortedBy(values.filter(isDocumentOrArray), collation));
@@ -42,9 +42,9 @@ export function inTest(values: BsonArray, collation?: Collation): ValueTest {
   return (bytes, type, at) => {
     if (type === bsonTypes.int32) return hasNumber(int32At(bytes, at));
     if (type === bsonTypes.double) return hasNumber(bytes.readDoubleLE(at));
-    if (isString(type)) return texts()(bytes, type, at);
+    if (isStringType(type)) return texts()(bytes, type, at);
     if (type === bsonTypes.objectId) return objectIds()(bytes, type, at);
-    if (type === MISSING || type === bsonTypes.null) return hasNull;
+    if (type === MISSING_TYPE || type === bsonTypes.null) return hasNull;
     if (type === bsonTypes.int64) {
       const number = int64NumberAt(bytes, at);
       if (Number.isSafeInteger(number)) return hasNumber(number);
@@ -55,38 +55,41 @@ export function inTest(values: BsonArray, collation?: Collation): ValueTest {
 
 type Sorted = () => BsonArray;
 
-function sortedBy(values: BsonArray, collation: Collation | undefined): Working<BsonArray> {
-  return sortedInSteps(values, (a, b) => orderOf(a, b, collation?.compareText));
+function sortedBy(values: BsonArray, collation: Collation | undefined): Pausable<BsonArray> {
+  return sortedInSteps(values, (a, b) => compareOrSteps(a, b, collation?.compareText));
 }
 
 /** Collects the keys of the values, skipping values for which `keyOf` returns undefined. */
-function* setOf<T>(values: BsonArray, keyOf: (value: BsonValue) => T | undefined): Working<Set<T>> {
+function* setOf<T>(
+  values: BsonArray,
+  keyOf: (value: BsonValue) => T | undefined,
+): Pausable<Set<T>> {
   const keys = new Set<T>();
   for (let at = 0; at < values.length; at++) {
     const key = keyOf(values[at] as BsonValue);
     if (key !== undefined) keys.add(key);
     if (typeof key === "string") countWorkForBytes(key.length);
     countWork(VALUE_WORK);
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
   return keys;
 }
 
-function* objectIdsTest(values: BsonArray): Working<ValueTest> {
+function* objectIdsTest(values: BsonArray): Pausable<ValueTest> {
   const ids = yield* setOf(values, (value) => (value instanceof ObjectId ? value.hex : undefined));
   return (bytes, type, at) => ids.has(bytes.toString("hex", at, endOfValue(bytes, type, at)));
 }
 
 /** A Set treats NaN as equal to itself and -0 as equal to 0, as MongoDB does. */
-function numbersOf(values: BsonArray): Working<ReadonlySet<number>> {
-  return setOf(values, (value) => (isNumeric(value) ? exactNumber(value) : undefined));
+function numbersOf(values: BsonArray): Pausable<ReadonlySet<number>> {
+  return setOf(values, (value) => (isNumeric(value) ? toExactDouble(value) : undefined));
 }
 
 function isText(value: BsonValue): boolean {
-  return isString(bsonTypeOf(value));
+  return isStringType(bsonTypeOf(value));
 }
 
-function* textsTest(values: BsonArray): Working<ValueTest> {
+function* textsTest(values: BsonArray): Pausable<ValueTest> {
   if (!values.some(isText)) return () => false;
   // The keys have one character per UTF-8 byte, which is faster than decoding the stored strings.
   const texts = yield* setOf(values, (value) => {
@@ -105,15 +108,15 @@ function* collatedTest(
   values: BsonArray,
   sorted: Sorted,
   collation: Collation,
-): Working<ValueTest> {
+): Pausable<ValueTest> {
   const { compareText } = collation;
   const wanted = values.filter(isText);
   if (wanted.length === 0) return () => false;
-  const hasLong = wanted.some((each) => stringOrSymbolText(each).length > PIECE_LENGTH);
+  const hasLong = wanted.some((each) => stringOrSymbolText(each).length > FOLD_PIECE_LENGTH);
   const fold = (each: BsonValue): string => collation.foldText(stringOrSymbolText(each));
   const folded = hasLong ? undefined : yield* setOf(wanted, fold);
   return (bytes, _type, at) => {
-    const isShort = int32At(bytes, at) <= PIECE_LENGTH;
+    const isShort = int32At(bytes, at) <= FOLD_PIECE_LENGTH;
     if (folded && isShort) return folded.has(fold(textAt(bytes, at)));
     // Sorting comes first because it can pause, and the string would otherwise be decoded again
     // after each pause.
@@ -129,7 +132,11 @@ function bytesOfText(text: string): string {
   return beyondAscii.test(text) ? Buffer.from(text, "utf8").toString("latin1") : text;
 }
 
-function* othersTest(values: BsonArray, sorted: Sorted, collation?: Collation): Working<ValueTest> {
+function* othersTest(
+  values: BsonArray,
+  sorted: Sorted,
+  collation?: Collation,
+): Pausable<ValueTest> {
   const compareText = collation?.compareText;
   let hasNested = false;
   let hasAllKeys = collation === undefined;
@@ -146,7 +153,7 @@ function* othersTest(values: BsonArray, sorted: Sorted, collation?: Collation): 
     const isScalar = type !== bsonTypes.document && type !== bsonTypes.array;
     if (isScalar || (hasAllKeys && !isLargeRaw(raw))) return keys.has(orderedKeyOfRaw(raw));
     // A key needs the whole value, while a comparison ends at the first difference.
-    return hasEqual(sorted(), comparerOf(raw, compareText));
+    return hasEqual(sorted(), rawValueComparator(raw, compareText));
   };
 }
 

@@ -3,24 +3,30 @@ import { test } from "node:test";
 import { Binary, bsonTypes, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf } from "../mql-error.ts";
-import { bitPositions, typeNumbers, wholeArgument } from "./parse-arguments.ts";
+import { parseBitPositions, parseTypeCodes, parseNonNegativeInt } from "./parse-arguments.ts";
 
-test("typeNumbers() takes names, numbers and arrays of them", () => {
-  assert.deepEqual([...typeNumbers("a", "string")], [bsonTypes.string]);
-  assert.deepEqual([...typeNumbers("a", [2n, "date", toBsonDouble(-1)])], [2, 9, bsonTypes.minKey]);
-  assert.equal(typeNumbers("a", "number").size, 4);
+test("parseTypeCodes() takes names, numbers and arrays of them", () => {
+  assert.deepEqual([...parseTypeCodes("a", "string")], [bsonTypes.string]);
+  assert.deepEqual(
+    [...parseTypeCodes("a", [2n, "date", toBsonDouble(-1)])],
+    [2, 9, bsonTypes.minKey],
+  );
+  assert.equal(parseTypeCodes("a", "number").size, 4);
 });
 
-test("bitPositions() takes masks and positions", () => {
-  assert.deepEqual(bitPositions("a", "$bitsAllSet", 10), [1, 3]);
-  assert.deepEqual(bitPositions("a", "$bitsAllSet", [1, toBsonDouble(3), 200]), [1, 3, 200]);
-  assert.deepEqual(bitPositions("a", "$bitsAllSet", new Binary(0, Buffer.from([1, 2]))), [0, 9]);
+test("parseBitPositions() takes masks and positions", () => {
+  assert.deepEqual(parseBitPositions("a", "$bitsAllSet", 10), [1, 3]);
+  assert.deepEqual(parseBitPositions("a", "$bitsAllSet", [1, toBsonDouble(3), 200]), [1, 3, 200]);
+  assert.deepEqual(
+    parseBitPositions("a", "$bitsAllSet", new Binary(0, Buffer.from([1, 2]))),
+    [0, 9],
+  );
 });
 
 type Parse = (value: BsonValue) => unknown;
-const size: Parse = (value) => wholeArgument("$size", value);
-const type: Parse = (value) => typeNumbers("a", value);
-const bits: Parse = (value) => bitPositions("a", "$bitsAllSet", value);
+const size: Parse = (value) => parseNonNegativeInt("$size", value);
+const type: Parse = (value) => parseTypeCodes("a", value);
+const bits: Parse = (value) => parseBitPositions("a", "$bitsAllSet", value);
 
 const refused: readonly (readonly [parse: Parse, value: BsonValue, code: number, text: string])[] =
   [

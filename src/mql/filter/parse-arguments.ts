@@ -12,19 +12,19 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import type { MongoCodeName } from "../mql-error.ts";
 import { showField, showValue } from "../show-value.ts";
-import { isWhole, wholeNumber } from "../whole-number.ts";
+import { isWholeNumber, truncateToInt64 } from "../whole-number.ts";
 
-function refuse(operator: string, code: MongoCodeName, message: string): Error {
+function argumentError(operator: string, code: MongoCodeName, message: string): Error {
   return mqlError(code, message, { details: { operator } });
 }
 
 const numberTypes = [bsonTypes.int32, bsonTypes.int64, bsonTypes.double, bsonTypes.decimal128];
 
 /** Parses the argument of $type, which is a type name, a type code or an array of them. */
-export function typeNumbers(path: string, value: BsonValue): ReadonlySet<number> {
+export function parseTypeCodes(path: string, value: BsonValue): ReadonlySet<number> {
   const types = new Set((isArray(value) ? value : [value]).flatMap(typesOf));
   if (types.size > 0) return types;
-  throw refuse("$type", "FailedToParse", `${path} must match at least one type`);
+  throw argumentError("$type", "FailedToParse", `${path} must match at least one type`);
 }
 
 function typesOf(value: BsonValue): readonly number[] {
@@ -32,16 +32,24 @@ function typesOf(value: BsonValue): readonly number[] {
     const type = bsonTypeByName(value);
     if (type !== undefined) return [type];
     if (value === "number") return numberTypes;
-    throw refuse("$type", "BadValue", `Unknown type name alias: ${value}`);
+    throw argumentError("$type", "BadValue", `Unknown type name alias: ${value}`);
   }
   if (!isNumeric(value)) {
-    throw refuse("$type", "TypeMismatch", "type must be represented as a number or a string");
+    throw argumentError(
+      "$type",
+      "TypeMismatch",
+      "type must be represented as a number or a string",
+    );
   }
-  const number = Number(isWhole(value) ? wholeNumber(value) : -2);
+  const number = Number(isWholeNumber(value) ? truncateToInt64(value) : -2);
   const type = number === -1 ? bsonTypes.minKey : number;
   if (number !== bsonTypes.minKey && nameOfType(type) !== "unknown") return [type];
   const instead = number === 0 ? ". Instead use {$exists:false}." : "";
-  throw refuse("$type", "BadValue", `Invalid numerical type code: ${showNumber(value)}${instead}`);
+  throw argumentError(
+    "$type",
+    "BadValue",
+    `Invalid numerical type code: ${showNumber(value)}${instead}`,
+  );
 }
 
 function showNumber(value: BsonValue): string {
@@ -49,16 +57,16 @@ function showNumber(value: BsonValue): string {
 }
 
 /** Parses a non-negative 32-bit integer. */
-export function wholeArgument(operator: string, value: BsonValue): number {
+export function parseNonNegativeInt(operator: string, value: BsonValue): number {
   const shown = showField(operator, value);
   const failed = (reason: string) => {
-    return refuse(operator, "BadValue", `Failed to parse ${operator}. ${reason}: ${shown}`);
+    return argumentError(operator, "BadValue", `Failed to parse ${operator}. ${reason}: ${shown}`);
   };
   if (!isNumeric(value)) throw failed("Expected a number in");
   if (isNaNNumber(value)) throw failed("Expected an integer, but found NaN in");
-  const whole = wholeNumber(value);
+  const whole = truncateToInt64(value);
   if (whole === undefined) throw failed("Cannot represent as a 64-bit integer");
-  if (!isWhole(value)) throw failed("Expected an integer");
+  if (!isWholeNumber(value)) throw failed("Expected an integer");
   if (whole < 0n) throw failed("Expected a non-negative number in");
   if (whole > 0x7fffffffn) throw failed("Cannot represent as a 32-bit integer");
   return Number(whole);
@@ -71,7 +79,11 @@ const MASK_BYTES_MAX = 64 * 1024;
  * Parses the argument of a $bits operator, which is a numeric mask, a binary mask or an array of
  * bit positions.
  */
-export function bitPositions(path: string, operator: string, value: BsonValue): readonly number[] {
+export function parseBitPositions(
+  path: string,
+  operator: string,
+  value: BsonValue,
+): readonly number[] {
   if (isArray(value)) {
     return value.map((each, at) => bitPosition(operator, { name: String(at), value: each }));
   }
@@ -79,7 +91,7 @@ export function bitPositions(path: string, operator: string, value: BsonValue): 
     const { bytes } = value;
     if (bytes.length > MASK_BYTES_MAX) {
       const text = `the mask of ${operator} has ${bytes.length} bytes, more than ${MASK_BYTES_MAX}`;
-      throw refuse(operator, "BadValue", text);
+      throw argumentError(operator, "BadValue", text);
     }
     return positionsWhere(
       8 * bytes.length,
@@ -89,15 +101,20 @@ export function bitPositions(path: string, operator: string, value: BsonValue): 
   const shown = showField(operator, value);
   if (!isNumeric(value)) {
     const expected = "takes an Array, a number, or a BinData but received";
-    throw refuse(operator, "BadValue", `${path} ${expected}: ${shown}`);
+    throw argumentError(operator, "BadValue", `${path} ${expected}: ${shown}`);
   }
-  const mask = wholeNumber(value);
+  const mask = truncateToInt64(value);
   if (mask === undefined) {
-    throw refuse(operator, "FailedToParse", `Cannot represent as a 64-bit integer: ${shown}`);
+    throw argumentError(
+      operator,
+      "FailedToParse",
+      `Cannot represent as a 64-bit integer: ${shown}`,
+    );
   }
-  if (!isWhole(value)) throw refuse(operator, "FailedToParse", `Expected an integer: ${shown}`);
+  if (!isWholeNumber(value))
+    throw argumentError(operator, "FailedToParse", `Expected an integer: ${shown}`);
   if (mask < 0n) {
-    throw refuse(operator, "FailedToParse", `Expected a non-negative number in: ${shown}`);
+    throw argumentError(operator, "FailedToParse", `Expected a non-negative number in: ${shown}`);
   }
   return positionsWhere(64, (at) => ((mask >> BigInt(at)) & 1n) === 1n);
 }
@@ -110,11 +127,11 @@ interface Position {
 function bitPosition(operator: string, { name, value }: Position): number {
   const shown = showField(name, value);
   const failed = (reason: string) => {
-    return refuse(operator, "BadValue", `Failed to parse bit position. ${reason}: ${shown}`);
+    return argumentError(operator, "BadValue", `Failed to parse bit position. ${reason}: ${shown}`);
   };
   if (!isNumeric(value)) throw failed("Expected a number in");
-  const whole = wholeNumber(value);
-  if (whole === undefined || !isWhole(value)) throw failed("Expected an integer");
+  const whole = truncateToInt64(value);
+  if (whole === undefined || !isWholeNumber(value)) throw failed("Expected an integer");
   if (whole < 0n) throw failed("Expected a non-negative number in");
   if (whole > 0x7fffffffn) throw failed("Cannot represent as a 32-bit integer");
   return Number(whole);

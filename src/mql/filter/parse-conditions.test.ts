@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { BsonRegex, toBsonDouble, minKey } from "../../bson/types.ts";
 import { mongoCodeOf } from "../mql-error.ts";
-import { isTrue } from "./parse-conditions.ts";
+import { isTruthy } from "./parse-conditions.ts";
 import { parseFilter } from "./parse-filter.ts";
 
 test("$regex and $options are one condition", () => {
@@ -29,10 +29,10 @@ test("operators that negate are parsed as the opposite of others", () => {
   });
 });
 
-test("isTrue() is false for zeros, false, null and missing values", () => {
+test("isTruthy() is false for zeros, false, null and missing values", () => {
   for (const value of [0, 0n, toBsonDouble(0), -0, false, null, undefined])
-    assert.ok(!isTrue(value));
-  for (const value of [1, Number.NaN, "", [], minKey, new Map()]) assert.ok(isTrue(value));
+    assert.ok(!isTruthy(value));
+  for (const value of [1, Number.NaN, "", [], minKey, new Map()]) assert.ok(isTruthy(value));
 });
 
 const refused: readonly (readonly [filter: string, code: number, message: string])[] = [

@@ -13,12 +13,12 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { toDouble } from "../../bson/arithmetic.ts";
 import { decimalToDouble } from "../../bson/decimal.ts";
 import { mqlError } from "../mql-error.ts";
-import { wholeNumber } from "../whole-number.ts";
+import { truncateToInt64 } from "../whole-number.ts";
 import type { CompareOperator, FilterNode } from "./filter-node.ts";
-import { bitPositions, typeNumbers, wholeArgument } from "./parse-arguments.ts";
+import { parseBitPositions, parseTypeCodes, parseNonNegativeInt } from "./parse-arguments.ts";
 
 /** Creates the error for an invalid operator argument. */
-export function refuse(operator: string, message: string): CronosError {
+export function operatorError(operator: string, message: string): CronosError {
   return mqlError("BadValue", message, { details: { operator } });
 }
 
@@ -26,7 +26,7 @@ export function refuse(operator: string, message: string): CronosError {
  * Parses the argument of $elemMatch. The caller supplies this function because the argument can
  * contain whole filters.
  */
-export type ParseElement = (path: string, value: BsonValue) => FilterNode;
+export type ElemMatchParser = (path: string, value: BsonValue) => FilterNode;
 
 interface Condition {
   readonly path: string;
@@ -34,20 +34,20 @@ interface Condition {
   readonly value: BsonValue;
   /** All conditions of the field. */
   readonly given: BsonDocument;
-  readonly parseElement: ParseElement;
+  readonly parseElement: ElemMatchParser;
 }
 
 export function parseConditions(
   path: string,
   given: BsonDocument,
-  parseElement: ParseElement,
+  parseElement: ElemMatchParser,
 ): FilterNode[] {
   const [first = ""] = given.keys();
   if (nearOperators.has(first)) return [{ kind: "geo", path, shape: given }];
   const nodes: FilterNode[] = [];
   for (const [operator, value] of given) {
     const parse = conditions.get(operator);
-    if (parse === undefined) throw refuse(operator, unknownOperator(operator));
+    if (parse === undefined) throw operatorError(operator, unknownOperator(operator));
     nodes.push(parse({ path, operator, value, given, parseElement }));
   }
   return nodes;
@@ -67,7 +67,7 @@ function unknownOperator(operator: string): string {
 }
 
 export function compareNode(path: string, operator: CompareOperator, value: BsonValue): FilterNode {
-  if (value === undefinedValue) throw refuse(`$${operator}`, "cannot compare to undefined");
+  if (value === undefinedValue) throw operatorError(`$${operator}`, "cannot compare to undefined");
   return { kind: "compare", path, operator, value };
 }
 
@@ -78,14 +78,17 @@ type ParseCondition = (condition: Condition) => FilterNode;
 function range(operator: CompareOperator): ParseCondition {
   return ({ path, value }) => {
     if (value instanceof BsonRegex) {
-      throw refuse(`$${operator}`, `Can't have RegEx as arg to predicate over field '${path}'.`);
+      throw operatorError(
+        `$${operator}`,
+        `Can't have RegEx as arg to predicate over field '${path}'.`,
+      );
     }
     return compareNode(path, operator, value);
   };
 }
 
 function near({ operator }: Condition): FilterNode {
-  throw refuse(operator, `${operator} must be first among the conditions of its field`);
+  throw operatorError(operator, `${operator} must be first among the conditions of its field`);
 }
 
 function shape({ path, operator, value }: Condition): FilterNode {
@@ -94,7 +97,7 @@ function shape({ path, operator, value }: Condition): FilterNode {
 
 function bits(operator: Extract<FilterNode, { kind: "bits" }>["operator"]): ParseCondition {
   return ({ path, operator: name, value }) => {
-    return { kind: "bits", path, operator, positions: bitPositions(path, name, value) };
+    return { kind: "bits", path, operator, positions: parseBitPositions(path, name, value) };
   };
 }
 
@@ -105,12 +108,15 @@ const conditions: ReadonlyMap<string, ParseCondition> = new Map<string, ParseCon
   ["$lt", range("lt")],
   ["$lte", range("lte")],
   ["$ne", notEqual],
-  ["$in", among],
-  ["$nin", (condition) => ({ kind: "not", filter: among(condition) })],
+  ["$in", parseIn],
+  ["$nin", (condition) => ({ kind: "not", filter: parseIn(condition) })],
   ["$not", negation],
   ["$exists", existence],
-  ["$type", ({ path, value }) => ({ kind: "type", path, types: typeNumbers(path, value) })],
-  ["$size", ({ path, value }) => ({ kind: "size", path, size: wholeArgument("$size", value) })],
+  ["$type", ({ path, value }) => ({ kind: "type", path, types: parseTypeCodes(path, value) })],
+  [
+    "$size",
+    ({ path, value }) => ({ kind: "size", path, size: parseNonNegativeInt("$size", value) }),
+  ],
   ["$mod", modulo],
   ["$regex", regex],
   ["$options", options],
@@ -130,18 +136,18 @@ const conditions: ReadonlyMap<string, ParseCondition> = new Map<string, ParseCon
 ]);
 
 function notEqual({ path, value }: Condition): FilterNode {
-  if (value instanceof BsonRegex) throw refuse("$ne", "Can't have regex as arg to $ne.");
+  if (value instanceof BsonRegex) throw operatorError("$ne", "Can't have regex as arg to $ne.");
   return { kind: "not", filter: compareNode(path, "eq", value) };
 }
 
-function among({ path, operator, value }: Condition): FilterNode {
-  if (!isArray(value)) throw refuse(operator, `${operator} needs an array`);
+function parseIn({ path, operator, value }: Condition): FilterNode {
+  if (!isArray(value)) throw operatorError(operator, `${operator} needs an array`);
   const values: BsonValue[] = [];
   const regexes: BsonRegex[] = [];
   for (const each of value) {
-    if (isOperators(each)) throw refuse(operator, "cannot nest $ under $in");
+    if (isOperators(each)) throw operatorError(operator, "cannot nest $ under $in");
     if (each === undefinedValue) {
-      throw refuse(operator, "InMatchExpression equality cannot be undefined");
+      throw operatorError(operator, "InMatchExpression equality cannot be undefined");
     }
     if (each instanceof BsonRegex) regexes.push(each);
     else values.push(each);
@@ -159,18 +165,18 @@ function negation({ path, value, parseElement }: Condition): FilterNode {
   if (value instanceof BsonRegex) {
     return { kind: "not", filter: { kind: "regex", path, regex: value } };
   }
-  if (!isDocument(value)) throw refuse("$not", "$not needs a regex or a document");
-  if (value.size === 0) throw refuse("$not", "$not cannot be empty");
+  if (!isDocument(value)) throw operatorError("$not", "$not needs a regex or a document");
+  if (value.size === 0) throw operatorError("$not", "$not cannot be empty");
   return { kind: "not", filter: conjunction(parseConditions(path, value, parseElement)) };
 }
 
 function existence({ path, value }: Condition): FilterNode {
   const exists: FilterNode = { kind: "exists", path };
-  return isTrue(value) ? exists : { kind: "not", filter: exists };
+  return isTruthy(value) ? exists : { kind: "not", filter: exists };
 }
 
 /** Returns false for 0, false, null and undefined, and true for everything else. */
-export function isTrue(value: BsonValue | undefined): boolean {
+export function isTruthy(value: BsonValue | undefined): boolean {
   if (value === undefined || value === null || value === undefinedValue) return false;
   if (value instanceof Double) return value.value !== 0;
   if (value instanceof Decimal128) return decimalToDouble(value) !== 0;
@@ -181,20 +187,23 @@ export function isTrue(value: BsonValue | undefined): boolean {
 const INT64_MIN = -(2n ** 63n);
 
 function modulo({ path, value }: Condition): FilterNode {
-  if (!isArray(value)) throw refuse("$mod", "malformed mod, needs to be an array");
-  if (value.length < 2) throw refuse("$mod", "malformed mod, not enough elements");
-  if (value.length > 2) throw refuse("$mod", "malformed mod, too many elements");
+  if (!isArray(value)) throw operatorError("$mod", "malformed mod, needs to be an array");
+  if (value.length < 2) throw operatorError("$mod", "malformed mod, not enough elements");
+  if (value.length > 2) throw operatorError("$mod", "malformed mod, too many elements");
   const [by, rest] = ["divisor", "remainder"].map((name, at) => {
     const part = value[at] as BsonValue;
-    if (!isNumeric(part)) throw refuse("$mod", `malformed mod, ${name} not a number`);
-    const whole = toDouble(part) === 2 ** 63 ? INT64_MIN : wholeNumber(part);
+    if (!isNumeric(part)) throw operatorError("$mod", `malformed mod, ${name} not a number`);
+    const whole = toDouble(part) === 2 ** 63 ? INT64_MIN : truncateToInt64(part);
     if (whole !== undefined) return whole;
     const reason = Number.isFinite(toDouble(part))
       ? "Out of bounds coercing to integral value"
       : "Unable to coerce NaN/Inf to integral type";
-    throw refuse("$mod", `malformed mod, ${name} value is invalid :: caused by :: ${reason}`);
+    throw operatorError(
+      "$mod",
+      `malformed mod, ${name} value is invalid :: caused by :: ${reason}`,
+    );
   }) as [bigint, bigint];
-  if (by === 0n) throw refuse("$mod", "divisor cannot be 0");
+  if (by === 0n) throw operatorError("$mod", "divisor cannot be 0");
   return { kind: "mod", path, by, rest };
 }
 
@@ -202,12 +211,12 @@ function modulo({ path, value }: Condition): FilterNode {
 function regex({ path, value, given }: Condition): FilterNode {
   const letters = given.get("$options");
   if (letters !== undefined && typeof letters !== "string") {
-    throw refuse("$options", "$options has to be a string");
+    throw operatorError("$options", "$options has to be a string");
   }
   if (typeof value === "string") {
     return { kind: "regex", path, regex: new BsonRegex(value, sorted(letters ?? "")) };
   }
-  if (!(value instanceof BsonRegex)) throw refuse("$regex", "$regex has to be a string");
+  if (!(value instanceof BsonRegex)) throw operatorError("$regex", "$regex has to be a string");
   if (letters !== undefined && value.options !== "") {
     throw mqlError(51075, "options set in both $regex and $options", {
       details: { operator: "$options" },
@@ -223,23 +232,23 @@ function sorted(letters: string): string {
 
 function options({ given }: Condition): FilterNode {
   if (given.has("$regex")) return { kind: "always" };
-  throw refuse("$options", "$options needs a $regex");
+  throw operatorError("$options", "$options needs a $regex");
 }
 
 function all({ path, value, parseElement }: Condition): FilterNode {
-  if (!isArray(value)) throw refuse("$all", "$all needs an array");
+  if (!isArray(value)) throw operatorError("$all", "$all needs an array");
   if (value.length === 0) return { kind: "never" };
   const areElements = elementFilter(value[0]) !== undefined;
   const filters = value.map((each): FilterNode => {
     const element = elementFilter(each);
     if (areElements) {
       if (element !== undefined) return parseElement(path, element);
-      throw refuse("$all", "$all/$elemMatch has to be consistent");
+      throw operatorError("$all", "$all/$elemMatch has to be consistent");
     }
     if (each instanceof BsonRegex) return { kind: "regex", path, regex: each };
     // MongoDB takes an unknown operator as a value here, and Parse Server relies on that.
     const [first = ""] = isDocument(each) ? each.keys() : [];
-    if (conditions.has(first)) throw refuse("$all", "no $ expressions in $all");
+    if (conditions.has(first)) throw operatorError("$all", "no $ expressions in $all");
     return compareNode(path, "eq", each);
   });
   return { kind: "and", filters };

@@ -7,17 +7,17 @@ import { BsonRegex, Code, isArray, isDocument, isNumeric } from "../../bson/type
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import type { FilterNode } from "./filter-node.ts";
-import { compareNode, conjunction, parseConditions, refuse } from "./parse-conditions.ts";
+import { compareNode, conjunction, parseConditions, operatorError } from "./parse-conditions.ts";
 
 /** The position of a filter. Some operators are allowed only on the top-level document. */
-export interface FilterPlace {
+export interface FilterPosition {
   readonly isTop: boolean;
 }
 
 /** Throws an mqlError for a filter that is not valid. */
 export function parseFilter(
   filter: BsonDocument,
-  place: FilterPlace = { isTop: true },
+  place: FilterPosition = { isTop: true },
 ): FilterNode {
   const nodes: FilterNode[] = [];
   for (const [name, value] of filter) {
@@ -29,14 +29,14 @@ export function parseFilter(
 
 function parseField(path: string, value: BsonValue): FilterNode {
   if (value instanceof BsonRegex) return { kind: "regex", path, regex: value };
-  if (!isConditions(value)) return compareNode(path, "eq", value);
+  if (!isOperatorDocument(value)) return compareNode(path, "eq", value);
   return conjunction(parseConditions(path, value, parseElement));
 }
 
 /**
  * Returns whether a value is a document of operators. A DBRef ($ref, $id) counts as a plain value.
  */
-export function isConditions(value: BsonValue): value is BsonDocument {
+export function isOperatorDocument(value: BsonValue): value is BsonDocument {
   if (!isDocument(value)) return false;
   const [first] = value.keys();
   if (first === undefined || !first.startsWith("$")) return false;
@@ -46,7 +46,7 @@ export function isConditions(value: BsonValue): value is BsonDocument {
 const references = new Set(["$ref", "$id", "$db"]);
 const lists = { $and: "and", $or: "or", $nor: "nor" } as const;
 
-function parseOperator(name: string, value: BsonValue, place: FilterPlace): FilterNode {
+function parseOperator(name: string, value: BsonValue, place: FilterPosition): FilterNode {
   switch (name) {
     case "$and":
     case "$or":
@@ -55,7 +55,8 @@ function parseOperator(name: string, value: BsonValue, place: FilterPlace): Filt
     case "$comment":
       return { kind: "always" };
     case "$expr":
-      if (!place.isTop) throw refuse(name, "$expr can only be applied to the top-level document");
+      if (!place.isTop)
+        throw operatorError(name, "$expr can only be applied to the top-level document");
       return { kind: "expression", expression: value };
     case "$sampleRate":
       return sampleNode(value);
@@ -70,17 +71,19 @@ function parseOperator(name: string, value: BsonValue, place: FilterPlace): Filt
     case "$alwaysFalse":
       return { kind: name === "$alwaysTrue" ? "always" : "never" };
     case "$text":
-      if (!place.isTop) throw refuse(name, "$text can only be applied to the top-level document");
-      if (!isDocument(value)) throw refuse(name, "$text expects an object");
+      if (!place.isTop)
+        throw operatorError(name, "$text can only be applied to the top-level document");
+      if (!isDocument(value)) throw operatorError(name, "$text expects an object");
       return { kind: "text", search: value };
     case "$where":
-      if (!place.isTop) throw refuse(name, "$where can only be applied to the top-level document");
+      if (!place.isTop)
+        throw operatorError(name, "$where can only be applied to the top-level document");
       if (value instanceof Code) return { kind: "script", script: value.code };
       if (typeof value === "string") return { kind: "script", script: value };
-      throw refuse(name, "$where got bad type");
+      throw operatorError(name, "$where got bad type");
     default:
       if (references.has(name) && !place.isTop) return compareNode(name, "eq", value);
-      throw refuse(
+      throw operatorError(
         name,
         `unknown top level operator: ${name}. If you have a field name that starts with a '$' ` +
           "symbol, consider using $getField or $setField.",
@@ -88,11 +91,12 @@ function parseOperator(name: string, value: BsonValue, place: FilterPlace): Filt
   }
 }
 
-function parseList(name: string, value: BsonValue, place: FilterPlace): readonly FilterNode[] {
-  if (!isArray(value)) throw refuse(name, `${name} must be an array`);
-  if (value.length === 0) throw refuse(name, "$and/$or/$nor must be a nonempty array");
+function parseList(name: string, value: BsonValue, place: FilterPosition): readonly FilterNode[] {
+  if (!isArray(value)) throw operatorError(name, `${name} must be an array`);
+  if (value.length === 0) throw operatorError(name, "$and/$or/$nor must be a nonempty array");
   return value.map((each) => {
-    if (!isDocument(each)) throw refuse(name, "$or/$and/$nor entries need to be full objects");
+    if (!isDocument(each))
+      throw operatorError(name, "$or/$and/$nor entries need to be full objects");
     return parseFilter(each, place);
   });
 }
@@ -100,11 +104,11 @@ function parseList(name: string, value: BsonValue, place: FilterPlace): readonly
 /** Parses $sampleRate, which matches a random fraction of the documents. */
 function sampleNode(value: BsonValue): FilterNode {
   if (!isNumeric(value)) {
-    throw refuse("$sampleRate", "argument to $sampleRate must be a number");
+    throw operatorError("$sampleRate", "argument to $sampleRate must be a number");
   }
   const rate = toDouble(value);
   if (!(rate >= 0 && rate <= 1)) {
-    throw refuse("$sampleRate", "numeric argument to $sampleRate must be in [0, 1]");
+    throw operatorError("$sampleRate", "numeric argument to $sampleRate must be in [0, 1]");
   }
   return {
     kind: "expression",
@@ -131,7 +135,7 @@ const documentOperators = new Set([
 
 /** Parses the argument of $elemMatch. */
 function parseElement(path: string, value: BsonValue): FilterNode {
-  if (!isDocument(value)) throw refuse("$elemMatch", "$elemMatch needs an Object");
+  if (!isDocument(value)) throw operatorError("$elemMatch", "$elemMatch needs an Object");
   const [first = ""] = value.keys();
   if (first.startsWith("$") && !documentOperators.has(first)) {
     const filter = conjunction(parseConditions("", value, parseElement));

@@ -5,7 +5,7 @@ import { bsonTypes } from "../../bson/types.ts";
 import { encodeDocument, encodeValue } from "../../bson/write.ts";
 import { fieldsTest } from "./field-test.ts";
 import { pathTest } from "./path-test.ts";
-import { MISSING, valueAt } from "./value-test.ts";
+import { MISSING_TYPE, valueAt } from "./value-test.ts";
 
 /** Returns every value that a condition on the path is tested against. */
 function tried(path: string, text: string, opensArrays = true): string {
@@ -14,7 +14,7 @@ function tried(path: string, text: string, opensArrays = true): string {
   const visit = pathTest(rest, {
     test: (bytes, type, at) => {
       const value = type === bsonTypes.document ? {} : valueAt(bytes, type, at);
-      values.push(type === MISSING ? "missing" : JSON.stringify(value));
+      values.push(type === MISSING_TYPE ? "missing" : JSON.stringify(value));
       return false;
     },
     opensArrays,

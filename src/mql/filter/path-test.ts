@@ -11,29 +11,29 @@
 import { endOfValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import { fieldsTest } from "./field-test.ts";
-import { afterName, MISSING } from "./value-test.ts";
+import { offsetAfterName, MISSING_TYPE } from "./value-test.ts";
 import type { DocumentTest, ValueTest } from "./value-test.ts";
 
 /**
  * Records the array position of the last match, for the positional operator "$" in updates and
  * projections.
  */
-export interface MatchPlace {
+export interface MatchPosition {
   /** The index in the outermost array that was traversed, or -1 if there was no array. */
   position: number;
 }
 
-export interface PathEnd {
+export interface LeafCondition {
   readonly test: ValueTest;
   /** Whether an array at the end of the path matches if one of its elements does. */
   readonly opensArrays: boolean;
-  readonly place: MatchPlace;
+  readonly place: MatchPosition;
 }
 
 const index = /^(?:0|[1-9]\d{0,9})$/;
 
 /** The tests for the remaining path, one for documents and one for arrays. */
-interface Below {
+interface RemainingPathTests {
   /** The test for a document, or undefined if the path ends here. */
   readonly inDocument: DocumentTest | undefined;
   readonly inArray: DocumentTest;
@@ -43,10 +43,10 @@ interface Below {
  * Returns the test for the value of a path's first component. `rest` holds the remaining
  * components.
  */
-export function pathTest(rest: readonly string[], end: PathEnd): ValueTest {
+export function pathTest(rest: readonly string[], end: LeafCondition): ValueTest {
   // The tests are built from the last component backwards, so that each is compiled only once, even
   // in long paths.
-  let below: Below = { inDocument: undefined, inArray: () => false };
+  let below: RemainingPathTests = { inDocument: undefined, inArray: () => false };
   let test = end.opensArrays ? elementsTest(end) : end.test;
   for (const name of rest.toReversed()) {
     const inDocument = fieldsTest([{ name, test }]);
@@ -57,22 +57,22 @@ export function pathTest(rest: readonly string[], end: PathEnd): ValueTest {
 }
 
 /** Tests a value in the middle of a path. Below a scalar, the remaining path counts as missing. */
-function nestedTest({ inDocument, inArray }: Below, test: ValueTest): ValueTest {
+function nestedTest({ inDocument, inArray }: RemainingPathTests, test: ValueTest): ValueTest {
   return (bytes, type, at) => {
     if (type === bsonTypes.document) return inDocument?.(bytes, at) === true;
-    return type === bsonTypes.array ? inArray(bytes, at) : test(bytes, MISSING, at);
+    return type === bsonTypes.array ? inArray(bytes, at) : test(bytes, MISSING_TYPE, at);
   };
 }
 
 /** Tests each element of an array, and then the array as a whole. */
-function elementsTest({ test, place }: PathEnd): ValueTest {
+function elementsTest({ test, place }: LeafCondition): ValueTest {
   return (bytes, type, at) => {
     if (type !== bsonTypes.array) return test(bytes, type, at);
     let next = at + 4;
     for (let each = 0; ; each++) {
       const element = bytes[next] as number;
       if (element === 0) return test(bytes, type, at);
-      const valueAt = afterName(bytes, next + 1);
+      const valueAt = offsetAfterName(bytes, next + 1);
       if (test(bytes, element, valueAt)) {
         place.position = each;
         return true;
@@ -82,16 +82,16 @@ function elementsTest({ test, place }: PathEnd): ValueTest {
   };
 }
 
-interface ArrayPlace {
+interface ArrayStep {
   /** Tests the current component and the remaining path in an element that is a document. */
   readonly inDocument: DocumentTest;
   /** The tests for the path after the current component. */
-  readonly below: Below;
-  readonly end: PathEnd;
+  readonly below: RemainingPathTests;
+  readonly end: LeafCondition;
 }
 
 /** Applies a path component and the remaining path to an array. */
-function arrayTest(name: string, { inDocument, below, end }: ArrayPlace): DocumentTest {
+function arrayTest(name: string, { inDocument, below, end }: ArrayStep): DocumentTest {
   const wanted = index.test(name) ? Number(name) : -1;
   const atIndex = indexTest(below, end.test);
   const { place } = end;
@@ -100,7 +100,7 @@ function arrayTest(name: string, { inDocument, below, end }: ArrayPlace): Docume
     for (let each = 0; ; each++) {
       const type = bytes[next] as number;
       if (type === 0) return false;
-      const valueAt = afterName(bytes, next + 1);
+      const valueAt = offsetAfterName(bytes, next + 1);
       if (type === bsonTypes.document && inDocument(bytes, valueAt)) {
         place.position = each;
         return true;
@@ -115,7 +115,7 @@ function arrayTest(name: string, { inDocument, below, end }: ArrayPlace): Docume
  * Tests the element that a numeric path component selects. Its index is not recorded as the match
  * position.
  */
-function indexTest({ inDocument, inArray }: Below, test: ValueTest): ValueTest {
+function indexTest({ inDocument, inArray }: RemainingPathTests, test: ValueTest): ValueTest {
   if (inDocument === undefined) return test;
   return (bytes, type, at) => {
     if (type === bsonTypes.document) return inDocument(bytes, at);

@@ -5,7 +5,7 @@ import { Binary, bsonTypes, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
 import { bitsTest, modTest, sizeTest, typeTest } from "./property-tests.ts";
-import { MISSING } from "./value-test.ts";
+import { MISSING_TYPE } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 
 function holds(condition: ValueTest, value: BsonValue): boolean {
@@ -47,5 +47,5 @@ test("sizeTest() and typeTest() look at the value alone", () => {
   assert.ok(!holds(sizeTest(1), "x"));
   const isText = typeTest(new Set([bsonTypes.string]));
   assert.ok(holds(isText, "x"));
-  assert.ok(!isText(Buffer.alloc(0), MISSING, 0));
+  assert.ok(!isText(Buffer.alloc(0), MISSING_TYPE, 0));
 });

@@ -6,14 +6,14 @@ import { endOfValue, int32At } from "../../bson/read.ts";
 import { Binary, bsonTypes } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { FilterNode } from "./filter-node.ts";
-import { afterName, MISSING, valueAt } from "./value-test.ts";
+import { offsetAfterName, MISSING_TYPE, valueAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
-import { isWhole, wholeNumber } from "../whole-number.ts";
+import { isWholeNumber, truncateToInt64 } from "../whole-number.ts";
 
 export function typeTest(types: ReadonlySet<number>): ValueTest {
   const isWanted = new Uint8Array(256);
   for (const type of types) isWanted[type] = 1;
-  isWanted[MISSING] = 0;
+  isWanted[MISSING_TYPE] = 0;
   return (_bytes, type) => isWanted[type] === 1;
 }
 
@@ -24,7 +24,7 @@ export function sizeTest(size: number): ValueTest {
     let count = 0;
     while (bytes[next] !== 0 && count <= size) {
       const element = bytes[next] as number;
-      next = endOfValue(bytes, element, afterName(bytes, next + 1));
+      next = endOfValue(bytes, element, offsetAfterName(bytes, next + 1));
       count++;
     }
     return count === size;
@@ -38,7 +38,7 @@ export function modTest({ by, rest }: { readonly by: bigint; readonly rest: bigi
   const isSmall = Number.isSafeInteger(smallBy) && Number.isSafeInteger(smallRest);
   return (bytes, type, at) => {
     if (isSmall && type === bsonTypes.int32) return int32At(bytes, at) % smallBy === smallRest;
-    const value = wholeNumber(valueAt(bytes, type, at));
+    const value = truncateToInt64(valueAt(bytes, type, at));
     return value !== undefined && value % by === rest;
   };
 }
@@ -71,8 +71,8 @@ function bitReader(value: BsonValue | undefined): ((position: number) => boolean
     const { bytes } = value;
     return (position) => (((bytes[position >> 3] ?? 0) >> (position & 7)) & 1) === 1;
   }
-  const whole = wholeNumber(value);
-  if (whole === undefined || !isWhole(value)) return undefined;
+  const whole = truncateToInt64(value);
+  if (whole === undefined || !isWholeNumber(value)) return undefined;
   // Numbers are sign-extended beyond bit 63.
   return (position) => ((whole >> BigInt(Math.min(position, 63))) & 1n) === 1n;
 }

@@ -5,10 +5,10 @@
 import { endOfValue, int32At } from "../../bson/read.ts";
 import type { BsonRegex } from "../../bson/types.ts";
 import { bsonTypes } from "../../bson/types.ts";
-import { compilePattern, plainPattern } from "../pattern.ts";
-import type { PlainPattern } from "../pattern.ts";
-import { Subject } from "../regex/subject.ts";
-import { hasBytesAt, isString, valueAt } from "./value-test.ts";
+import { compilePattern, parseLiteralPattern } from "../pattern.ts";
+import type { LiteralPattern } from "../pattern.ts";
+import { RegexSubject } from "../regex/subject.ts";
+import { hasBytesAt, isStringType, valueAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 
 /**
@@ -18,7 +18,7 @@ import type { ValueTest } from "./value-test.ts";
 export function regexTest(regex: BsonRegex): ValueTest {
   const text = textTest(regex);
   return (bytes, type, at) => {
-    if (isString(type)) return text(bytes, type, at);
+    if (isStringType(type)) return text(bytes, type, at);
     if (type !== bsonTypes.regex) return false;
     const other = valueAt(bytes, type, at) as BsonRegex;
     return other.pattern === regex.pattern && other.options === regex.options;
@@ -27,16 +27,16 @@ export function regexTest(regex: BsonRegex): ValueTest {
 
 function textTest(regex: BsonRegex): ValueTest {
   const compiled = compilePattern(regex);
-  const plain = plainPattern(regex);
+  const plain = parseLiteralPattern(regex);
   if (plain !== undefined) return plainTest(plain);
   return (bytes, type, at) => {
-    return compiled.occursIn(new Subject(bytes, at + 4, endOfValue(bytes, type, at) - 1));
+    return compiled.occursIn(new RegexSubject(bytes, at + 4, endOfValue(bytes, type, at) - 1));
   };
 }
 
 const LINE_BREAK = 0x0a;
 
-function plainTest({ text, isAtStart, isAtEnd }: PlainPattern): ValueTest {
+function plainTest({ text, isAtStart, isAtEnd }: LiteralPattern): ValueTest {
   const wanted = Buffer.from(text, "utf8");
   const { length } = wanted;
   if (isAtEnd) {

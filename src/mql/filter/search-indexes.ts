@@ -25,7 +25,7 @@ function noPlan(reason: string): Error {
 }
 
 /** Creates the error for $near in a context that only tests documents and cannot sort them. */
-export function nearNotAllowed(): Error {
+export function nearNotAllowedError(): Error {
   const text = "$geoNear, $near, and $nearSphere are not allowed in this context, as these";
   const hint = "If you do not need sort, consider using $geoWithin instead.";
   return mqlError(5626500, `${text} operators require sorting geospatial data. ${hint}`);

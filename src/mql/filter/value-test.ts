@@ -20,14 +20,14 @@ export type ValueTest = (bytes: Buffer, type: number, at: number) => boolean;
 /** A predicate on the encoded document that begins at offset `at`. */
 export type DocumentTest = (bytes: Buffer, at: number) => boolean;
 
-export const MISSING = 0;
+export const MISSING_TYPE = 0;
 
-export const always: ValueTest = () => true;
-export const never: ValueTest = () => false;
+export const matchAlways: ValueTest = () => true;
+export const matchNever: ValueTest = () => false;
 
 /** Decodes a value. Returns undefined if it is missing. */
 export function valueAt(bytes: Buffer, type: number, at: number): BsonValue | undefined {
-  if (type === MISSING) return undefined;
+  if (type === MISSING_TYPE) return undefined;
   return readValue({ bytes, type, at, end: endOfValue(bytes, type, at) });
 }
 
@@ -35,7 +35,7 @@ export function valueAt(bytes: Buffer, type: number, at: number): BsonValue | un
  * Returns a function that compares a stored value with other values. A small stored value is
  * decoded once, and a large one is compared in its encoded form.
  */
-export function comparerOf(
+export function rawValueComparator(
   raw: RawValue,
   compareText?: StringComparator,
 ): (other: BsonValue) => number {
@@ -47,7 +47,7 @@ export function comparerOf(
 /** Combines tests with AND, evaluating them in order. */
 export function allOf(tests: readonly ValueTest[]): ValueTest {
   const [first, second, third] = tests;
-  if (first === undefined) return always;
+  if (first === undefined) return matchAlways;
   if (second === undefined) return first;
   if (third === undefined) {
     return (bytes, type, at) => first(bytes, type, at) && second(bytes, type, at);
@@ -67,13 +67,13 @@ export function anyOf(tests: readonly ValueTest[]): ValueTest {
 }
 
 /** Returns the offset after the zero byte that terminates the field name at `at`. */
-export function afterName(bytes: Buffer, at: number): number {
+export function offsetAfterName(bytes: Buffer, at: number): number {
   let next = at;
   while (bytes[next] !== 0) next++;
   return next + 1;
 }
 
-export function isString(type: number): boolean {
+export function isStringType(type: number): boolean {
   return type === bsonTypes.string || type === bsonTypes.symbol;
 }
 

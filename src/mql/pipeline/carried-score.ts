@@ -12,10 +12,10 @@ import type { StageSpec } from "./parse-stages.ts";
 
 type Specs = readonly StageSpec[];
 
-const holding = ["$graphLookup", "$lookup", "$setWindowFields", "$sort"];
+const bufferingStages = ["$graphLookup", "$lookup", "$setWindowFields", "$sort"];
 /** The stages that can preserve the temporary field. */
-const keeping = [
-  ...holding,
+const fieldPreservingStages = [
+  ...bufferingStages,
   ..."$addFields $limit $match $project $set $skip $unset $unwind".split(" "),
 ];
 
@@ -26,7 +26,7 @@ export function withCarriedScore(specs: Specs): Specs {
 function withCarried(specs: Specs, meta: string): Specs {
   const rest = specs.slice(1);
   const isNeeded = untilLastUse(rest, meta).some(({ name }) => {
-    return name === "$facet" || (meta === "vectorSearchScore" && holding.includes(name));
+    return name === "$facet" || (meta === "vectorSearchScore" && bufferingStages.includes(name));
   });
   if (!isNeeded) return specs;
   const added = documentOf({ $set: new Map([[fieldOf(meta), documentOf({ $meta: meta })]]) });
@@ -48,7 +48,7 @@ function carrying(specs: Specs, meta: string): Specs {
 
 /** Returns the stages up to the last use of the metadata that the temporary field can reach. */
 function untilLastUse(specs: Specs, meta: string): Specs {
-  const kept = specs.findIndex(({ name }) => !keeping.includes(name));
+  const kept = specs.findIndex(({ name }) => !fieldPreservingStages.includes(name));
   const reached = specs.slice(0, kept < 0 ? undefined : kept + 1);
   const last = reached.findLastIndex(({ name, argument }) => {
     return name !== "$unionWith" && has(argument, (value) => isUse(value, meta));

@@ -23,7 +23,7 @@ export function checkCollection(
 }
 
 /** Parses a namespace of the form {db, coll}. */
-export function namespaceDocument(value: BsonValue, field: string): Partial<CollectionName> {
+export function parseNamespaceDocument(value: BsonValue, field: string): Partial<CollectionName> {
   if (!isDocument(value)) return {};
   let result: Partial<CollectionName> = {};
   for (const [name, each] of value) {

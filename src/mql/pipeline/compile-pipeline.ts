@@ -1,21 +1,21 @@
 /** Validates, optimizes and compiles aggregation pipelines. */
 import { assert } from "../../base/assert.ts";
 import type { BsonArray } from "../../bson/types.ts";
-import { bytesIfSmall, encodeInSteps } from "../large-values.ts";
+import { encodeIfSmall, encodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Steps } from "../steps.ts";
 import { withCarriedScore } from "./carried-score.ts";
-import { takeStart } from "./documents-start.ts";
-import { metadataOf } from "./metadata.ts";
-import { moveMatches } from "./move-matches.ts";
+import { extractLeadingStages } from "./documents-start.ts";
+import { setUpMetadata } from "./metadata.ts";
+import { moveMatchesEarlier } from "./move-matches.ts";
 import type { PlannedStage } from "./move-matches.ts";
 import { parseStages } from "./parse-stages.ts";
 import type { Pipeline, PipelineEnd, PipelineStart } from "./pipeline.ts";
-import type { Opening } from "./stage-table.ts";
-import type { InnerPlace, Stage, StageContext } from "./stage.ts";
-import { joinFields } from "./stage.ts";
+import type { SourceStage } from "./stage-table.ts";
+import type { EnclosingStage, Stage, StageContext } from "./stage.ts";
+import { unionOfFields } from "./stage.ts";
 
 /**
  * The maximum size of a result: 16 MB, plus an allowance for the fields that commands wrap around a
@@ -37,7 +37,7 @@ export function compilePipeline(stages: BsonArray, context: QueryContext): Pipel
 
 function* encoded(documents: Steps<MqlDocument>): Steps<Buffer> {
   for (const document of documents) {
-    yield document && withinLimit(bytesIfSmall(document) ?? (yield* encodeInSteps(document)));
+    yield document && withinLimit(encodeIfSmall(document) ?? (yield* encodeInSteps(document)));
   }
 }
 
@@ -54,7 +54,7 @@ function withinLimit(bytes: Buffer): Buffer {
 }
 
 interface Position {
-  readonly place: InnerPlace | undefined;
+  readonly place: EnclosingStage | undefined;
   readonly depth: number;
 }
 
@@ -64,14 +64,14 @@ function compileAt(given: BsonArray, query: QueryContext, { place, depth }: Posi
     throw mqlError("MaxSubPipelineDepthExceeded", text);
   }
   const specs = withCarriedScore(parseStages(given, place));
-  const metadata = metadataOf(specs, query);
+  const metadata = setUpMetadata(specs, query);
   const context: StageContext = {
     ...(metadata?.context ?? query),
     compileInner: (inner, innerPlace, own = query) => {
       return compileAt(inner, own, { place: innerPlace, depth: depth + 1 });
     },
   };
-  let opening: Opening | undefined;
+  let opening: SourceStage | undefined;
   let end: PipelineEnd | undefined;
   const stages: PlannedStage[] = [];
   for (const spec of specs) {
@@ -87,11 +87,11 @@ function compileAt(given: BsonArray, query: QueryContext, { place, depth }: Posi
 /** Decides which stages the planner does, and in which order the others run. */
 function planned(
   stages: readonly PlannedStage[],
-  opening: Opening | undefined,
+  opening: SourceStage | undefined,
   context: StageContext,
 ): { readonly start: PipelineStart; readonly stages: readonly Stage[] } {
-  const moved = moveMatches(stages);
-  const taken = opening === undefined ? takeStart(moved) : undefined;
+  const moved = moveMatchesEarlier(stages);
+  const taken = opening === undefined ? extractLeadingStages(moved) : undefined;
   const rest = moved.slice(taken?.count ?? 0);
   const own = rest.map(({ name, argument, rule, stage }, at) => {
     // $sort is compiled again, because the number of documents it must keep depends on the stages
@@ -116,5 +116,7 @@ function runnerOf(stages: readonly Stage[]): Pipeline["run"] {
 /** Returns the input fields that the stages need, or undefined if they may need any field. */
 function fieldsOf(stages: readonly Stage[]): ReadonlySet<string> | undefined {
   const last = stages.findIndex(({ isBound }) => isBound === true);
-  return last < 0 ? undefined : joinFields(stages.slice(0, last + 1).map(({ fields }) => fields));
+  return last < 0
+    ? undefined
+    : unionOfFields(stages.slice(0, last + 1).map(({ fields }) => fields));
 }

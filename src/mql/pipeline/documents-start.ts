@@ -3,20 +3,20 @@
  * executes.
  */
 import type { BsonDocument } from "../../bson/types.ts";
-import { joinFilters } from "./move-matches.ts";
+import { andFilters } from "./move-matches.ts";
 import type { StageSpec } from "./parse-stages.ts";
 import type { PipelineStart } from "./pipeline.ts";
 import { limitArgument, skipArgument } from "./stages/limit.ts";
 
 type DocumentsStart = Extract<PipelineStart, { readonly kind: "documents" }>;
 
-export interface TakenStart {
+export interface LeadingStages {
   readonly start: DocumentsStart;
   /** The number of stages that were merged into `start`. */
   readonly count: number;
 }
 
-export function takeStart(stages: readonly StageSpec[]): TakenStart {
+export function extractLeadingStages(stages: readonly StageSpec[]): LeadingStages {
   const filters: BsonDocument[] = [];
   let sort: BsonDocument | undefined;
   let skip = 0;
@@ -38,7 +38,7 @@ export function takeStart(stages: readonly StageSpec[]): TakenStart {
     count,
     start: {
       kind: "documents",
-      filter: filters.length === 0 ? undefined : joinFilters(filters),
+      filter: filters.length === 0 ? undefined : andFilters(filters),
       sort,
       skip: skip === 0 ? undefined : skip,
       limit: Number.isFinite(limit) ? limit : undefined,

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { mongoCodeOf } from "../mql-error.ts";
-import { valuesOf } from "../mql-document.ts";
-import { fieldPath, valueAtPath, withDocumentsAt, withValueAt } from "./field-path.ts";
+import { toDecoded } from "../mql-document.ts";
+import { parseFieldPath, valueAtPath, withDocumentsAt, withValueAt } from "./field-path.ts";
 
-test("fieldPath() rejects invalid field names", () => {
+test("parseFieldPath() rejects invalid field names", () => {
   const cases = [
     ["", 40352],
     ["a.", 40353],
@@ -18,12 +18,12 @@ test("fieldPath() rejects invalid field names", () => {
   ] as const;
   for (const [path, code] of cases) {
     assert.throws(
-      () => fieldPath(path),
+      () => parseFieldPath(path),
       (error) => mongoCodeOf(error) === code,
       path,
     );
   }
-  assert.deepEqual(fieldPath("a.0.b"), ["a", "0", "b"]);
+  assert.deepEqual(parseFieldPath("a.0.b"), ["a", "0", "b"]);
 });
 
 test("paths are read and set the same way in encoded and decoded documents", () => {
@@ -40,12 +40,12 @@ test("paths are read and set the same way in encoded and decoded documents", () 
     ],
   ] as const;
   for (const [text, value, set, removed] of cases) {
-    const path = fieldPath(text);
+    const path = parseFieldPath(text);
     for (const form of [document, encodeDocument(document)]) {
       const found = valueAtPath(form, path);
       assert.equal(found === undefined ? "" : printExtendedValue(found), value, text);
-      assert.equal(printExtendedValue(valuesOf(withValueAt(form, path, 9))), set);
-      assert.equal(printExtendedValue(valuesOf(withValueAt(form, path, undefined))), removed);
+      assert.equal(printExtendedValue(toDecoded(withValueAt(form, path, 9))), set);
+      assert.equal(printExtendedValue(toDecoded(withValueAt(form, path, undefined))), removed);
     }
   }
 });
@@ -57,7 +57,7 @@ test("withDocumentsAt() embeds both encoded and decoded documents", () => {
   for (const form of [document, encodeDocument(document)]) {
     const results = ["a", "c", "c.d"].map((path) => {
       return printExtendedValue(
-        valuesOf(withDocumentsAt(form, fieldPath(path), [encodeDocument(a), b])),
+        toDecoded(withDocumentsAt(form, parseFieldPath(path), [encodeDocument(a), b])),
       );
     });
     const array = `[{"x":1},{"y":[2]}]`;

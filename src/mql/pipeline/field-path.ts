@@ -9,7 +9,7 @@ import { bsonTypes, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { buildBsonDocument } from "../../bson/write.ts";
 import type { BsonWriter } from "../../bson/write.ts";
-import { bytesOf, hasValues, valuesOf } from "../mql-document.ts";
+import { toEncoded, isDecoded, toDecoded } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 
@@ -19,7 +19,7 @@ export type FieldPath = readonly string[];
 const PATH_DEPTH_MAX = 200;
 
 /** Checks a path as MongoDB does, and splits it. */
-export function fieldPath(path: string): FieldPath {
+export function parseFieldPath(path: string): FieldPath {
   if (path === "") throw mqlError(40352, "FieldPath cannot be constructed with empty string");
   if (path.endsWith(".")) throw mqlError(40353, "FieldPath must not end with a '.'.");
   const names = path.split(".");
@@ -43,7 +43,7 @@ export function checkFieldName(name: string): void {
 
 /** Returns the value at a path, or undefined if it is missing. */
 export function valueAtPath(document: MqlDocument, path: FieldPath): BsonValue | undefined {
-  if (!hasValues(document)) return valueInBytes(document, path);
+  if (!isDecoded(document)) return valueInBytes(document, path);
   let value: BsonValue | undefined = document;
   for (const name of path) {
     if (!isDocument(value)) return undefined;
@@ -78,7 +78,7 @@ export function withValueAt(
   value: BsonValue | undefined,
 ): MqlDocument {
   const [name = "", ...rest] = path;
-  if (!hasValues(document)) {
+  if (!isDecoded(document)) {
     const own = rest.length === 0 ? value : nestedValue(document, path, value);
     return withField(document, name, own);
   }
@@ -95,10 +95,10 @@ export function withDocumentsAt(
   documents: readonly MqlDocument[],
 ): MqlDocument {
   const [name = ""] = path;
-  if (hasValues(document) || path.length > 1) {
-    return withValueAt(document, path, documents.map(valuesOf));
+  if (isDecoded(document) || path.length > 1) {
+    return withValueAt(document, path, documents.map(toDecoded));
   }
-  const values = documents.map(bytesOf);
+  const values = documents.map(toEncoded);
   const key = Buffer.from(name, "utf8");
   const found = findElement(document, 0, key);
   const last = document.length - 1;

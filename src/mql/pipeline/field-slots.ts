@@ -3,7 +3,7 @@ import { endOfValue, int32At, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes, toBsonDouble } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { hasValues } from "../mql-document.ts";
+import { isDecoded } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 
 const MISSING = 0;
@@ -32,7 +32,7 @@ export class FieldSlots {
   }
 
   look(document: MqlDocument): void {
-    if (hasValues(document)) this.#document = document;
+    if (isDecoded(document)) this.#document = document;
     else {
       this.#document = undefined;
       this.#walk(document);

@@ -3,10 +3,10 @@ import { isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
-import { isNear } from "../filter/geo/near-distance.ts";
+import { isNearCondition } from "../filter/geo/near-distance.ts";
 import { parseFilter } from "../filter/parse-filter.ts";
 import type { QueryContext } from "../query-context.ts";
-import { joinFields, noFields } from "./stage.ts";
+import { unionOfFields, noFields } from "./stage.ts";
 
 /**
  * Returns the top-level fields that a filter reads, or undefined if it may read any field. $expr
@@ -20,7 +20,7 @@ export function fieldsOfFilter(
     case "and":
     case "or":
     case "nor":
-      return joinFields(node.filters.map((each) => fieldsOfFilter(each, context)));
+      return unionOfFields(node.filters.map((each) => fieldsOfFilter(each, context)));
     case "not":
       return fieldsOfFilter(node.filter, context);
     case "always":
@@ -33,24 +33,24 @@ export function fieldsOfFilter(
     case "text":
       return undefined;
     default:
-      return new Set([topOf(node.path)]);
+      return new Set([topLevelName(node.path)]);
   }
 }
 
 /** Returns the first component of a dotted path. */
-export function topOf(path: string): string {
+export function topLevelName(path: string): string {
   const dot = path.indexOf(".");
   return dot < 0 ? path : path.slice(0, dot);
 }
 
 /** Whether a filter has $text. */
-export function hasText(filter: BsonValue): boolean {
+export function hasTextSearch(filter: BsonValue): boolean {
   return isDocument(filter) && hasNode(parseFilter(filter), ({ kind }) => kind === "text");
 }
 
 /** Returns whether a filter contains $near or $nearSphere, which impose an order. */
-export function hasNear(node: FilterNode): boolean {
-  return hasNode(node, (each) => each.kind === "geo" && isNear(each.shape));
+export function hasNearCondition(node: FilterNode): boolean {
+  return hasNode(node, (each) => each.kind === "geo" && isNearCondition(each.shape));
 }
 
 function hasNode(node: FilterNode, isWanted: (node: FilterNode) => boolean): boolean {

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import { filterOf } from "../filter/compile-filter.ts";
-import { bytesOf, fieldOf } from "../mql-document.ts";
+import { compileFilterNode } from "../filter/compile-filter.ts";
+import { toEncoded, topLevelValue } from "../mql-document.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
-import type { Working } from "../steps.ts";
-import { joinAll } from "./foreign-join.ts";
+import type { Pausable } from "../steps.ts";
+import { joinBatch } from "./foreign-join.ts";
 import { joinFilter, joinValues } from "./join-values.ts";
-import { matching } from "./stages/match.ts";
+import { filterDocuments } from "./stages/match.ts";
 
 const documents =
   parseExtendedJson(`[{"_id":0,"a":1},{"_id":1,"a":[1,{"b":1}]},{"_id":2},{"_id":3,"a":null},
@@ -16,30 +16,30 @@ const documents =
   {"_id":8,"a":[{"b":2},{"b":1}]},
   {"_id":9,"a":{"$numberLong":"1"}},{"_id":10,"a":{"0":1}}]`) as readonly BsonDocument[];
 
-function resultOf<T>(work: Working<T>): T {
+function resultOf<T>(work: Pausable<T>): T {
   for (;;) {
     const { done, value } = work.next();
     if (done === true) return value;
   }
 }
 
-test("joinAll() finds the same matches as one query per document", () => {
-  const find = (filter: Parameters<typeof filterOf>[0]) => {
-    return matching(documents, filterOf(filter, testContext));
+test("joinBatch() finds the same matches as one query per document", () => {
+  const find = (filter: Parameters<typeof compileFilterNode>[0]) => {
+    return filterDocuments(documents, compileFilterNode(filter, testContext));
   };
   for (const local of [["a"], ["a", "b"]]) {
     for (const foreign of [["a"], ["a", "b"], ["a", "0"]]) {
       const rule = { local, foreign, context: testContext };
       const search = { find, bytesMax: 100_000 };
-      const all = resultOf(joinAll(documents, rule, search)) ?? [];
+      const all = resultOf(joinBatch(documents, rule, search)) ?? [];
       documents.forEach((document, at) => {
-        const filter = filterOf(
+        const filter = compileFilterNode(
           joinFilter(foreign.join("."), joinValues(document, local)),
           testContext,
         );
-        const wanted = documents.filter((each) => filter.matches(bytesOf(each)));
+        const wanted = documents.filter((each) => filter.matches(toEncoded(each)));
         const ids = (found: readonly unknown[] = []) => {
-          return found.map((each) => fieldOf(each as BsonDocument, "_id"));
+          return found.map((each) => topLevelValue(each as BsonDocument, "_id"));
         };
         assert.deepEqual(ids(all[at]), ids(wanted), `${local} ${foreign} of ${at}`);
       });
@@ -47,27 +47,30 @@ test("joinAll() finds the same matches as one query per document", () => {
   }
 });
 
-test("joinAll() gives up when the matches exceed the size limit", () => {
+test("joinBatch() gives up when the matches exceed the size limit", () => {
   const rule = { local: ["a"], foreign: ["a"], context: testContext };
   assert.equal(
-    resultOf(joinAll(documents, rule, { find: () => documents, bytesMax: 10 })),
+    resultOf(joinBatch(documents, rule, { find: () => documents, bytesMax: 10 })),
     undefined,
   );
 });
 
-test("joinAll() splits very many values into several queries, and finds each document once", () => {
+test("joinBatch() splits very many values into several queries, and finds each document once", () => {
   const values = Array.from({ length: 40_000 }, (_, at) => (at % 20_000 === 0 ? 1 : at));
   const others = parseExtendedJson(`[{"a":1},{"a":[2,39999]},{"a":30001},{"a":-1},{"a":"x"},{}]`);
   let queries = 0;
-  const find = (filter: Parameters<typeof filterOf>[0]) => {
+  const find = (filter: Parameters<typeof compileFilterNode>[0]) => {
     queries++;
-    return matching(others as readonly BsonDocument[], filterOf(filter, testContext));
+    return filterDocuments(
+      others as readonly BsonDocument[],
+      compileFilterNode(filter, testContext),
+    );
   };
   const rule = { local: ["a"], foreign: ["a"], context: testContext };
   const local = [new Map([["a", [...values, null]]])];
-  const [found = []] = resultOf(joinAll(local, rule, { find, bytesMax: 100_000 })) ?? [];
+  const [found = []] = resultOf(joinBatch(local, rule, { find, bytesMax: 100_000 })) ?? [];
   assert.deepEqual(
-    found.map((each) => fieldOf(each, "a")),
+    found.map((each) => topLevelValue(each, "a")),
     [1, [2, 39_999], 30_001, undefined],
   );
   assert.equal(queries, 3);

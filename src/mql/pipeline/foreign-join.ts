@@ -9,21 +9,21 @@ import { orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { findElement } from "../../bson/read.ts";
 import { bsonTypes, isArray } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { filterOf } from "../filter/compile-filter.ts";
+import { compileFilterNode } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import type { Filter } from "../filter/filter.ts";
-import { isLargeRaw, isLargeValue, LARGE_BYTES } from "../large-values.ts";
+import { isLargeRaw, isLargeValue, LARGE_VALUE_BYTES } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { bytesOf, hasValues } from "../mql-document.ts";
-import { attempt, isTurnDue, resumed, unfinished } from "../pauses.ts";
+import { toEncoded, isDecoded } from "../mql-document.ts";
+import { tryWithoutPausing, shouldPause, computeInSlices, unfinished } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
-import type { SharedPart } from "../shared-part.ts";
-import type { Steps, Working } from "../steps.ts";
+import type { MemoryReservation } from "../shared-part.ts";
+import type { Steps, Pausable } from "../steps.ts";
 import type { FieldPath } from "./field-path.ts";
-import { groupKey, keyIfSmall, keyInSteps, needsSteps } from "./group-key.ts";
-import { bytesOfDocument } from "./held-bytes.ts";
-import { isPlace, joinFilter, joinValues, joinValuesInSteps } from "./join-values.ts";
-import { isTurnAfter } from "./stage.ts";
+import { groupKey, groupKeyIfSmall, groupKeyInSteps, isSlowToCompare } from "./group-key.ts";
+import { estimateDocumentMemory } from "./held-bytes.ts";
+import { isArrayIndex, joinFilter, joinValues, joinValuesInSteps } from "./join-values.ts";
+import { shouldPauseAfter } from "./stage.ts";
 
 /** The maximum number of values in one query. It is limited because query planning cannot pause. */
 const VALUES_MAX = 16_384;
@@ -46,40 +46,40 @@ export interface JoinRule {
 export interface JoinSearch {
   readonly find: FindForeign;
   readonly bytesMax: number;
-  readonly part?: SharedPart | undefined;
+  readonly part?: MemoryReservation | undefined;
 }
 
 /**
  * Returns the matching foreign documents for each local document, or undefined if the batch has too
  * many values or its matches exceed `bytesMax`.
  */
-export function* joinAll(
+export function* joinBatch(
   documents: readonly MqlDocument[],
   rule: JoinRule,
   search: JoinSearch,
-): Working<readonly MqlDocument[][] | undefined> {
+): Pausable<readonly MqlDocument[][] | undefined> {
   const { find, bytesMax, part } = search;
-  const sought = new Sought(rule);
+  const sought = new JoinValueIndex(rule);
   for (const [at, document] of documents.entries()) {
-    const isLarge = !hasValues(document) && document.length > LARGE_BYTES;
+    const isLarge = !isDecoded(document) && document.length > LARGE_VALUE_BYTES;
     const values = isLarge
       ? yield* joinValuesInSteps(document, rule.local)
       : joinValues(document, rule.local);
     if (sought.count + values.length > VALUES_MAX) {
       return documents.length > 1 ? undefined : yield* joinInParts(values, rule, search);
     }
-    const isLong = values.length === 1 ? needsSteps(values[0] ?? null) : isLargeValue(values);
+    const isLong = values.length === 1 ? isSlowToCompare(values[0] ?? null) : isLargeValue(values);
     sought.add(values, at, isLong ? yield* keysOf(values, rule.context) : undefined);
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
   const results: MqlDocument[][] = documents.map(() => []);
   let held = 0;
   for (const found of find(sought.filter)) {
-    if (found === undefined || isTurnAfter(found)) yield undefined;
+    if (found === undefined || shouldPauseAfter(found)) yield undefined;
     if (found === undefined) continue;
     const places = sought.placesByBytes(found) ?? (yield* sought.placesOf(found));
     for (const at of places) results[at]?.push(found);
-    held += places.length * bytesOfDocument(found);
+    held += places.length * estimateDocumentMemory(found);
     if (held > bytesMax) return undefined;
     part?.set(held);
   }
@@ -91,8 +91,8 @@ function* joinInParts(
   values: readonly BsonValue[],
   rule: JoinRule,
   { find, bytesMax, part }: JoinSearch,
-): Working<readonly MqlDocument[][] | undefined> {
-  const sought = new Sought(rule);
+): Pausable<readonly MqlDocument[][] | undefined> {
+  const sought = new JoinValueIndex(rule);
   const parts: (readonly BsonValue[])[] = [];
   for (let at = 0; at < values.length; at += VALUES_MAX) {
     const own = values.slice(at, at + VALUES_MAX);
@@ -103,11 +103,11 @@ function* joinInParts(
   let held = 0;
   for (const [at, own] of parts.entries()) {
     for (const found of find(joinFilter(rule.foreign.join("."), own))) {
-      if (found === undefined || isTurnAfter(found)) yield undefined;
+      if (found === undefined || shouldPauseAfter(found)) yield undefined;
       // Several queries may return the same document. Only the first of them keeps it.
       if (found === undefined || Math.min(...(yield* sought.placesOf(found))) !== at) continue;
       results.push(found);
-      if ((held += bytesOfDocument(found)) > bytesMax) return undefined;
+      if ((held += estimateDocumentMemory(found)) > bytesMax) return undefined;
       part?.set(held);
     }
     yield undefined;
@@ -115,23 +115,23 @@ function* joinInParts(
   return [results];
 }
 
-function* keysOf(values: readonly BsonValue[], { collation }: QueryContext): Working<string[]> {
+function* keysOf(values: readonly BsonValue[], { collation }: QueryContext): Pausable<string[]> {
   const keys: string[] = [];
   for (const value of values) {
-    keys.push(keyIfSmall(value, collation) ?? (yield* keyInSteps(value, collation)));
+    keys.push(groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation)));
     countWork(KEY_WORK);
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
   return keys;
 }
 
-const nowhere: readonly number[] = [];
+const noIndexes: readonly number[] = [];
 
 /**
  * The join values of a batch of local documents, indexed to find which of them a foreign document
  * matches.
  */
-class Sought {
+class JoinValueIndex {
   readonly #rule: JoinRule;
   readonly #path: string;
   readonly #isPlain: boolean;
@@ -156,7 +156,7 @@ class Sought {
     const { foreign, context } = rule;
     this.#rule = rule;
     this.#path = foreign.join(".");
-    this.#isPlain = !foreign.some(isPlace);
+    this.#isPlain = !foreign.some(isArrayIndex);
     const isRaw = foreign.length === 1 && context.collation === undefined;
     this.#name = isRaw ? Buffer.from(this.#path, "utf8") : undefined;
   }
@@ -178,7 +178,7 @@ class Sought {
     countWork(VALUE_WORK * (1 + own.length));
     if (own.every((each) => each === null)) {
       if (this.#withNull.push(at) > 1) return;
-      this.#nullFilter = filterOf(joinFilter(this.#path, []), context);
+      this.#nullFilter = compileFilterNode(joinFilter(this.#path, []), context);
       this.#values.push(null);
     } else if (this.#isPlain && own.every((each) => each !== null && !isArray(each))) {
       for (let each = 0; each < own.length; each++) {
@@ -189,7 +189,7 @@ class Sought {
         if (places?.at(-1) !== at) pushToMapList(this.#byKey, key, at);
       }
     } else {
-      this.#tests.push({ at, filter: filterOf(joinFilter(this.#path, own), context) });
+      this.#tests.push({ at, filter: compileFilterNode(joinFilter(this.#path, own), context) });
       for (const value of own) this.#values.push(value);
     }
   }
@@ -197,23 +197,24 @@ class Sought {
   /**
    * Returns the indexes of the local documents that a foreign document matches, without duplicates.
    */
-  *placesOf(found: MqlDocument): Working<readonly number[]> {
+  *placesOf(found: MqlDocument): Pausable<readonly number[]> {
     const { foreign, context } = this.#rule;
     const { collation } = context;
     const equal = new Set<number>();
     for (const value of this.#byKey.size === 0 ? [] : yield* joinValuesInSteps(found, foreign)) {
-      const key = keyIfSmall(value, collation) ?? (yield* keyInSteps(value, collation));
-      for (const at of this.#byKey.get(key) ?? nowhere) equal.add(at);
+      const key = groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation));
+      for (const at of this.#byKey.get(key) ?? noIndexes) equal.add(at);
       countWork(KEY_WORK);
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
     }
     if (this.#tests.length === 0) return this.#withNulls(found, [...equal]);
-    const bytes = bytesOf(found);
+    const bytes = toEncoded(found);
     for (const { at, filter } of this.#tests) {
-      const result = attempt(filter.matches, bytes);
-      if (result === unfinished ? yield* resumed(filter.matches, bytes) : result) equal.add(at);
+      const result = tryWithoutPausing(filter.matches, bytes);
+      if (result === unfinished ? yield* computeInSlices(filter.matches, bytes) : result)
+        equal.add(at);
       countWork(TEST_WORK);
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
     }
     return this.#withNulls(bytes, [...equal]);
   }
@@ -223,16 +224,16 @@ class Sought {
    * does not apply.
    */
   placesByBytes(found: MqlDocument): readonly number[] | undefined {
-    if (this.#name === undefined || this.#tests.length > 0 || hasValues(found)) return undefined;
+    if (this.#name === undefined || this.#tests.length > 0 || isDecoded(found)) return undefined;
     const raw = findElement(found, 0, this.#name);
-    if (raw === undefined) return this.#withNulls(found, nowhere);
+    if (raw === undefined) return this.#withNulls(found, noIndexes);
     if (raw.type === bsonTypes.array || isLargeRaw(raw)) return undefined;
-    return this.#withNulls(found, this.#byKey.get(orderedKeyOfRaw(raw)) ?? nowhere);
+    return this.#withNulls(found, this.#byKey.get(orderedKeyOfRaw(raw)) ?? noIndexes);
   }
 
   /** Adds the local documents without a join value, if the foreign document matches null. */
   #withNulls(found: MqlDocument, equal: readonly number[]): readonly number[] {
-    const isNull = this.#nullFilter?.matches(bytesOf(found)) === true;
+    const isNull = this.#nullFilter?.matches(toEncoded(found)) === true;
     const places = isNull ? equal.concat(this.#withNull) : equal;
     countWork(places.length);
     return places;

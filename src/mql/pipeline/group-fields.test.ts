@@ -4,7 +4,7 @@ import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-j
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
-import { GroupFields, plainField } from "./group-fields.ts";
+import { GroupFields, referencedTopLevelField } from "./group-fields.ts";
 
 const context = {
   ...testContext,
@@ -34,7 +34,7 @@ test("GroupFields accumulates plain fields, constants and expressions", () => {
   assert.ok(held > 0);
 });
 
-test("plainField() recognizes references to top-level fields", () => {
+test("referencedTopLevelField() recognizes references to top-level fields", () => {
   const cases = [
     ["$a", "a"],
     ["$a.b", undefined],
@@ -43,6 +43,6 @@ test("plainField() recognizes references to top-level fields", () => {
     [1, undefined],
   ];
   for (const [expression, field] of cases) {
-    assert.equal(plainField(expression as BsonValue), field);
+    assert.equal(referencedTopLevelField(expression as BsonValue), field);
   }
 });

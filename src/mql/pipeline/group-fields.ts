@@ -1,27 +1,27 @@
 /** Compiles and evaluates the accumulator fields of $group, $bucket and $bucketAuto. */
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
-import type { AccumulatorRule } from "../expression/accumulator.ts";
+import type { CompiledAccumulator } from "../expression/accumulator.ts";
 import { needsInput } from "../expression/accumulator.ts";
 import { compileAccumulator } from "../expression/accumulators.ts";
 import type { Variables } from "../expression/expression.ts";
-import type { Value } from "../expression/scope.ts";
+import type { MaybeValue } from "../expression/scope.ts";
 import type { ValueAccumulator } from "../expression/value-accumulators.ts";
-import { LARGE_BYTES } from "../large-values.ts";
+import { LARGE_VALUE_BYTES } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { hasValues } from "../mql-document.ts";
+import { isDecoded } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
-import { isTurnDue } from "../pauses.ts";
-import type { Working } from "../steps.ts";
+import { shouldPause } from "../pauses.ts";
+import type { Pausable } from "../steps.ts";
 import { FieldSlots } from "./field-slots.ts";
-import { needsSteps } from "./group-key.ts";
+import { isSlowToCompare } from "./group-key.ts";
 import type { StageContext } from "./stage.ts";
-import { joinFields, variablesOf } from "./stage.ts";
+import { unionOfFields, variablesOf } from "./stage.ts";
 
 interface GroupField {
   readonly name: string;
   readonly operator: string;
-  readonly rule: AccumulatorRule;
+  readonly rule: CompiledAccumulator;
   /** Whether the accumulator uses constant memory. */
   readonly isSmall: boolean;
   /** The input's slot in FieldSlots, if the input is a plain top-level field. */
@@ -29,16 +29,16 @@ interface GroupField {
 }
 
 /** The accumulators of one group, in field order. */
-export type GroupValues = ValueAccumulator[];
+export type GroupAccumulators = ValueAccumulator[];
 
-export interface InputPlaces {
+export interface AccumulatorInputs {
   readonly slots: FieldSlots;
   /**
    * The group's accumulators, or undefined if the group is not known yet, in which case all inputs
    * are evaluated.
    */
-  values: GroupValues | undefined;
-  readonly into: Value[];
+  values: GroupAccumulators | undefined;
+  readonly into: MaybeValue[];
 }
 
 export class GroupFields {
@@ -57,7 +57,7 @@ export class GroupFields {
     this.#slotNames = keyField === undefined ? [] : [keyField];
     this.#variables = variablesOf(context);
     this.#fields = [...spec].map(([name, value]) => this.#compile(name, value, context));
-    this.reads = joinFields(this.#fields.map(({ rule }) => rule.input.fields));
+    this.reads = unionOfFields(this.#fields.map(({ rule }) => rule.input.fields));
     this.emptyBytes = this.#fields.reduce((sum, { operator }) => sum + emptyBytesOf(operator), 0);
     this.canTakeOut = this.#fields.some(({ operator }) => collecting.has(operator));
   }
@@ -65,7 +65,7 @@ export class GroupFields {
   #compile(name: string, value: BsonValue, context: StageContext): GroupField {
     const [operator, argument] = accumulatorOf(name, value);
     const rule = compileAccumulator(operator, argument, context);
-    const field = plainField(argument);
+    const field = referencedTopLevelField(argument);
     const slot = field === undefined ? undefined : this.#slotOf(field);
     return { name, operator, rule, slot, isSmall: smallAccumulators.has(operator) };
   }
@@ -84,7 +84,7 @@ export class GroupFields {
    * Creates the accumulators of a new group. `key` is the group key, if accumulators may refer to
    * it.
    */
-  create(key?: BsonValue): GroupValues {
+  create(key?: BsonValue): GroupAccumulators {
     return this.#fields.map(({ rule }) => rule.create(key));
   }
 
@@ -92,10 +92,10 @@ export class GroupFields {
    * Evaluates the accumulator inputs for a document, which must already be loaded into `slots`. It
    * changes only `into`, so it can be interrupted.
    */
-  readInputs(document: MqlDocument, { slots, values, into }: InputPlaces): void {
+  readInputs(document: MqlDocument, { slots, values, into }: AccumulatorInputs): void {
     const fields = this.#fields;
     // Large documents bypass the slots, because expressions can decode large values with pauses.
-    const hasSlots = hasValues(document) || document.length <= LARGE_BYTES;
+    const hasSlots = isDecoded(document) || document.length <= LARGE_VALUE_BYTES;
     for (let at = 0; at < fields.length; at++) {
       const { slot, rule, isSmall } = fields[at] as GroupField;
       const accumulator = isSmall ? undefined : values?.[at];
@@ -106,7 +106,7 @@ export class GroupFields {
   }
 
   /** Adds the inputs of one document to a group, and returns the group's growth in bytes. */
-  add(values: GroupValues, inputs: readonly Value[]): number {
+  add(values: GroupAccumulators, inputs: readonly MaybeValue[]): number {
     const fields = this.#fields;
     let more = 0;
     for (let at = 0; at < fields.length; at++) {
@@ -120,26 +120,26 @@ export class GroupFields {
   }
 
   /** Whether the inputs need addInSteps(). */
-  hasLarge(values: GroupValues, inputs: readonly Value[]): boolean {
+  hasLarge(values: GroupAccumulators, inputs: readonly MaybeValue[]): boolean {
     for (let at = 0; at < inputs.length; at++) {
       const input = inputs[at] ?? null;
       if (typeof input === "object" && values[at]?.addInSteps === undefined) continue;
-      if (needsSteps(input)) return true;
+      if (isSlowToCompare(input)) return true;
     }
     return false;
   }
 
   /** Works like add(), but pauses in large inputs. */
-  *addInSteps(values: GroupValues, inputs: readonly Value[]): Working<number> {
+  *addInSteps(values: GroupAccumulators, inputs: readonly MaybeValue[]): Pausable<number> {
     let more = 0;
     for (const [at, accumulator] of values.entries()) {
       const input = inputs[at];
       const before = accumulator.heldBytes;
-      const isLarge = input !== undefined && needsSteps(input);
+      const isLarge = input !== undefined && isSlowToCompare(input);
       if (isLarge && accumulator.addInSteps) yield* accumulator.addInSteps(input);
       else accumulator.add(input);
       more += accumulator.heldBytes - before;
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
     }
     return more;
   }
@@ -147,7 +147,7 @@ export class GroupFields {
   /**
    * Packs inputs into a document whose field names are their indexes. Missing inputs are omitted.
    */
-  static pack(inputs: readonly Value[]): Map<string, BsonValue> {
+  static pack(inputs: readonly MaybeValue[]): Map<string, BsonValue> {
     const document = new Map<string, BsonValue>();
     for (const [at, input] of inputs.entries()) {
       if (input !== undefined) document.set(String(at), input);
@@ -155,7 +155,7 @@ export class GroupFields {
     return document;
   }
 
-  unpack(document: BsonDocument): readonly Value[] {
+  unpack(document: BsonDocument): readonly MaybeValue[] {
     return this.#fields.map((_, at) => document.get(String(at)));
   }
 
@@ -163,7 +163,7 @@ export class GroupFields {
    * Empties the accumulators that grow. Returns the index of each, with the inputs that would
    * restore its state.
    */
-  takeOut(values: GroupValues, key: BsonValue): readonly (readonly [number, BsonArray])[] {
+  takeOut(values: GroupAccumulators, key: BsonValue): readonly (readonly [number, BsonArray])[] {
     const taken: (readonly [number, BsonArray])[] = [];
     for (const [at, { operator, rule }] of this.#fields.entries()) {
       const accumulator = values[at] as ValueAccumulator;
@@ -176,7 +176,7 @@ export class GroupFields {
   }
 
   /** Writes the results of a group into a document. Missing results become null. */
-  results(values: GroupValues, document: Map<string, BsonValue>): void {
+  results(values: GroupAccumulators, document: Map<string, BsonValue>): void {
     this.#fields.forEach(({ name }, at) => {
       document.set(name, values[at]?.result() ?? null);
     });
@@ -229,7 +229,7 @@ function accumulatorOf(name: string, value: BsonValue): readonly [string, BsonVa
 }
 
 /** Returns the field name if an expression is just a reference to a top-level field. */
-export function plainField(expression: BsonValue): string | undefined {
+export function referencedTopLevelField(expression: BsonValue): string | undefined {
   const isPlain = typeof expression === "string" && /^\$[^$.][^.]*$/.test(expression);
   return isPlain ? expression.slice(1) : undefined;
 }

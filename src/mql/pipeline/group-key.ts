@@ -3,12 +3,12 @@ import { countWork } from "../../base/work-meter.ts";
 import { fieldKey, missingValueKey, nestedKey, orderedKey } from "../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { checkMarks } from "../collation-limits.ts";
-import { PIECE_LENGTH } from "../collation-pieces.ts";
+import { checkCombiningMarks } from "../collation-limits.ts";
+import { FOLD_PIECE_LENGTH } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
-import { interruptible, isLargeValue } from "../large-values.ts";
-import { isTurnDue } from "../pauses.ts";
-import type { Working } from "../steps.ts";
+import { runInterruptibly, isLargeValue } from "../large-values.ts";
+import { shouldPause } from "../pauses.ts";
+import type { Pausable } from "../steps.ts";
 
 /**
  * The number of element keys that are joined at a time. Joining them early spares the garbage
@@ -24,23 +24,24 @@ export function groupKey(value: BsonValue | undefined, collation?: Collation): s
 }
 
 /** Returns whether a value is so large that building its key or comparing it needs pauses. */
-export function needsSteps(value: BsonValue): boolean {
-  return typeof value === "string" ? value.length > PIECE_LENGTH : isLargeValue(value);
+export function isSlowToCompare(value: BsonValue): boolean {
+  return typeof value === "string" ? value.length > FOLD_PIECE_LENGTH : isLargeValue(value);
 }
 
 /**
- * Works like groupKey(), but returns undefined if the value is large enough to need keyInSteps().
+ * Works like groupKey(), but returns undefined if the value is large enough to need
+ * groupKeyInSteps().
  */
-export function keyIfSmall(value: BsonValue, collation?: Collation): string | undefined {
-  return needsSteps(value) ? undefined : groupKey(value, collation);
+export function groupKeyIfSmall(value: BsonValue, collation?: Collation): string | undefined {
+  return isSlowToCompare(value) ? undefined : groupKey(value, collation);
 }
 
 /** Works like groupKey(), but can be interrupted; see pauses.ts. */
-export function interruptibleKey(value: BsonValue, collation?: Collation): string {
-  return keyIfSmall(value, collation) ?? interruptible(keyInSteps(value, collation));
+export function interruptibleGroupKey(value: BsonValue, collation?: Collation): string {
+  return groupKeyIfSmall(value, collation) ?? runInterruptibly(groupKeyInSteps(value, collation));
 }
 
-export function* keyInSteps(value: BsonValue, collation?: Collation): Working<string> {
+export function* groupKeyInSteps(value: BsonValue, collation?: Collation): Pausable<string> {
   if (typeof value === "string" && collation?.foldInSteps !== undefined) {
     return orderedKey(yield* collation.foldInSteps(value));
   }
@@ -48,11 +49,11 @@ export function* keyInSteps(value: BsonValue, collation?: Collation): Working<st
   const joined: string[] = [];
   const parts: string[] = [];
   for (const [name, each] of value.entries()) {
-    const key = keyIfSmall(each, collation) ?? (yield* keyInSteps(each, collation));
+    const key = groupKeyIfSmall(each, collation) ?? (yield* groupKeyInSteps(each, collation));
     parts.push(typeof name === "string" ? fieldKey(name, key) : key);
     if (parts.length === JOINED_PARTS) joined.push(parts.splice(0).join(""));
     countWork(PART_WORK + (key.length >> 6));
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
   return nestedKey(value, joined.concat(parts));
 }
@@ -60,7 +61,7 @@ export function* keyInSteps(value: BsonValue, collation?: Collation): Working<st
 /** Returns a copy of the value with every string folded by the collation. */
 function folded(value: BsonValue, collation: Collation): BsonValue {
   if (typeof value === "string") {
-    checkMarks(value);
+    checkCombiningMarks(value);
     return collation.foldText(value);
   }
   if (isArray(value)) return value.map((each) => folded(each, collation));

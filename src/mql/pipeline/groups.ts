@@ -9,23 +9,23 @@
 import { countWork } from "../../base/work-meter.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { Expression } from "../expression/expression.ts";
-import type { Value } from "../expression/scope.ts";
+import type { MaybeValue } from "../expression/scope.ts";
 import type { ValueAccumulator } from "../expression/value-accumulators.ts";
 import { LargeMap } from "../large-map.ts";
-import { valuesInSteps } from "../large-values.ts";
+import { decodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { attempt, isTurnDue, resumed, unfinished } from "../pauses.ts";
-import type { Spilling } from "../query-context.ts";
+import { tryWithoutPausing, shouldPause, computeInSlices, unfinished } from "../pauses.ts";
+import type { SpillSettings } from "../query-context.ts";
 import { ExternalSort } from "../spill/external-sort.ts";
-import { byteOrder } from "../spill/key-order.ts";
-import type { Steps, Working } from "../steps.ts";
-import { bytesOfValue } from "../value-memory.ts";
+import { byteKeyOrder } from "../spill/key-order.ts";
+import type { Steps, Pausable } from "../steps.ts";
+import { measureValueMemory } from "../value-memory.ts";
 import { BytesMap } from "./bytes-map.ts";
 import { GroupFields } from "./group-fields.ts";
-import type { GroupValues, InputPlaces } from "./group-fields.ts";
-import { interruptibleKey, needsSteps } from "./group-key.ts";
-import { HeldBytes, spillingOf } from "./held-bytes.ts";
-import { isTurnAfter, variablesOf } from "./stage.ts";
+import type { GroupAccumulators, AccumulatorInputs } from "./group-fields.ts";
+import { interruptibleGroupKey, isSlowToCompare } from "./group-key.ts";
+import { StageMemoryTracker, spillSettingsOf } from "./held-bytes.ts";
+import { shouldPauseAfter, variablesOf } from "./stage.ts";
 import type { StageContext } from "./stage.ts";
 
 export interface GroupPlan {
@@ -40,7 +40,7 @@ interface Group {
   readonly key: string;
   /** The group's `_id`, taken from its first document. */
   readonly id: BsonValue;
-  readonly values: GroupValues;
+  readonly values: GroupAccumulators;
   /** Whether some of the group's values were spilled to the external sort. */
   isSplit: boolean;
 }
@@ -62,14 +62,17 @@ const TABLE_PART = 1 / 2;
 const SCARCE_PART = 1 / 16;
 const VALUE_WORK = 8;
 
-export function* grouped(documents: Steps<MqlDocument>, plan: GroupPlan): Steps<MqlDocument> {
+export function* groupDocuments(
+  documents: Steps<MqlDocument>,
+  plan: GroupPlan,
+): Steps<MqlDocument> {
   const groups = new Groups(plan);
   const { read } = groups;
   try {
     for (const document of documents) {
-      if (document === undefined || isTurnAfter(document)) yield undefined;
+      if (document === undefined || shouldPauseAfter(document)) yield undefined;
       if (document === undefined) continue;
-      if (attempt(read, document) === unfinished) yield* resumed(read, document);
+      if (tryWithoutPausing(read, document) === unfinished) yield* computeInSlices(read, document);
       const rest = groups.add();
       if (rest !== undefined) yield* rest;
     }
@@ -81,8 +84,8 @@ export function* grouped(documents: Steps<MqlDocument>, plan: GroupPlan): Steps<
 
 class Groups {
   readonly #plan: GroupPlan;
-  readonly #held: HeldBytes;
-  readonly #spilling: Spilling | undefined;
+  readonly #held: StageMemoryTracker;
+  readonly #spilling: SpillSettings | undefined;
   readonly #groups = new LargeMap<Group>();
   /** Groups indexed by the encoded bytes of their key, so that most keys need not be decoded. */
   readonly #byBytes = new BytesMap<Group>();
@@ -94,15 +97,15 @@ class Groups {
   /** The memory that remained in use after the last spill. */
   #keptBytes = 0;
   /** The results of the last read() call. */
-  readonly #inputs: InputPlaces;
+  readonly #inputs: AccumulatorInputs;
   #group: Group | undefined;
-  #id: Value;
+  #id: MaybeValue;
   #key = "";
 
   constructor(plan: GroupPlan) {
     this.#plan = plan;
-    this.#held = new HeldBytes("$group", plan.context.memory, true);
-    this.#spilling = spillingOf(plan.context.memory);
+    this.#held = new StageMemoryTracker("$group", plan.context.memory, true);
+    this.#spilling = spillSettingsOf(plan.context.memory);
     this.#inputs = { slots: plan.fields.slots(), values: undefined, into: [] };
   }
 
@@ -123,7 +126,7 @@ class Groups {
     const known = isShort ? this.#byBytes.get(raw) : undefined;
     if (known !== undefined) return known;
     this.#id = isShort ? slots.value(0) : id.evaluate(document, variablesOf(context));
-    this.#key = interruptibleKey(this.#id ?? null, context.collation);
+    this.#key = interruptibleGroupKey(this.#id ?? null, context.collation);
     const group = this.#groups.get(this.#key);
     const isRemembered = isShort && group !== undefined && this.#byBytes.size < RAW_KEYS_MAX;
     if (isRemembered) this.#byBytes.add(raw, group);
@@ -131,7 +134,7 @@ class Groups {
   }
 
   /** Adds the document that was read last. Returns steps that must run before the next one. */
-  add(): Working<void> | undefined {
+  add(): Pausable<void> | undefined {
     const { into: inputs } = this.#inputs;
     let group = this.#group;
     if (group === undefined) {
@@ -150,7 +153,7 @@ class Groups {
     return this.#isOverBudget() ? this.#spill() : undefined;
   }
 
-  *#addLarge({ values }: Group, inputs: readonly Value[]): Working<void> {
+  *#addLarge({ values }: Group, inputs: readonly MaybeValue[]): Pausable<void> {
     this.#held.add(yield* this.#plan.fields.addInSteps(values, inputs));
     if (this.#isOverBudget()) yield* this.#spill();
   }
@@ -159,7 +162,7 @@ class Groups {
     const { fields } = this.#plan;
     const values = fields.create(id);
     const bytes = GROUP_BYTES + fields.emptyBytes + bytesIn(values);
-    this.#held.add(bytes + key.length + bytesOfValue(id));
+    this.#held.add(bytes + key.length + measureValueMemory(id));
     return { key, id, values, isSplit: false };
   }
 
@@ -172,15 +175,15 @@ class Groups {
     return more > spilling.afterBytes * TABLE_PART || spilling.isMemoryScarce();
   }
 
-  *#spill(): Working<void> {
-    this.#sort ??= new ExternalSort("$group", byteOrder, this.#plan.context.memory);
+  *#spill(): Pausable<void> {
+    this.#sort ??= new ExternalSort("$group", byteKeyOrder, this.#plan.context.memory);
     if (this.#plan.fields.canTakeOut) {
-      for (const group of this.#groups.values()) yield* this.#takeOut(group, this.#sort);
+      for (const group of this.#groups.values()) yield* this.#drain(group, this.#sort);
     }
     this.#keptBytes = this.#held.bytes;
   }
 
-  *#takeOut(group: Group, sort: ExternalSort<string>): Working<void> {
+  *#drain(group: Group, sort: ExternalSort<string>): Pausable<void> {
     const before = bytesIn(group.values);
     for (const [field, values] of this.#plan.fields.takeOut(group.values, group.id)) {
       group.isSplit = true;
@@ -188,22 +191,22 @@ class Groups {
         const part = values.slice(at, at + RECORD_VALUES);
         const record = new Map<string, BsonValue>().set("field", field).set("values", part);
         if (sort.add(group.key, record)) yield* sort.flush();
-        if (isTurnAfter(record)) yield undefined;
+        if (shouldPauseAfter(record)) yield undefined;
       }
     }
     this.#held.add(bytesIn(group.values) - before);
     countWork(VALUE_WORK);
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
 
   *results(): Steps<MqlDocument> {
     const sort = this.#sort;
     for (const group of this.#groups.values()) {
-      if (sort !== undefined && group.isSplit) yield* this.#takeOut(group, sort);
+      if (sort !== undefined && group.isSplit) yield* this.#drain(group, sort);
       else {
         const result = this.#resultOf(group);
         yield result;
-        if (isTurnAfter(result)) yield undefined;
+        if (shouldPauseAfter(result)) yield undefined;
       }
     }
     if (sort !== undefined) yield* this.#sortedResults(sort);
@@ -222,7 +225,7 @@ class Groups {
         this.#held.add(tableBytes - this.#held.bytes);
         group = undefined;
       }
-      const record = yield* valuesInSteps(entry.document);
+      const record = yield* decodeInSteps(entry.document);
       const id = record.get("id");
       group ??= id === undefined ? this.#groups.get(entry.key) : this.#create(entry.key, id);
       this.#held.add(yield* this.#addRecord(group as Group, record));
@@ -231,7 +234,7 @@ class Groups {
   }
 
   /** Adds a spilled record to its group, and returns the group's growth in bytes. */
-  *#addRecord({ values }: Group, record: BsonDocument): Working<number> {
+  *#addRecord({ values }: Group, record: BsonDocument): Pausable<number> {
     const { fields } = this.#plan;
     if (record.has("id")) {
       const inputs = fields.unpack(record);
@@ -241,10 +244,10 @@ class Groups {
     const accumulator = values[record.get("field") as number] as ValueAccumulator;
     const before = accumulator.heldBytes;
     for (const value of record.get("values") as BsonArray) {
-      if (accumulator.addInSteps && needsSteps(value)) yield* accumulator.addInSteps(value);
+      if (accumulator.addInSteps && isSlowToCompare(value)) yield* accumulator.addInSteps(value);
       else accumulator.add(value);
       countWork(VALUE_WORK);
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
     }
     return accumulator.heldBytes - before;
   }
@@ -266,7 +269,7 @@ class Groups {
   }
 }
 
-function bytesIn(values: GroupValues): number {
+function bytesIn(values: GroupAccumulators): number {
   let bytes = 0;
   for (const { heldBytes } of values) bytes += heldBytes;
   return bytes;

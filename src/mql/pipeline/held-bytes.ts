@@ -1,27 +1,27 @@
 /** Tracks and limits the memory that a pipeline stage uses. */
-import { hasValues } from "../mql-document.ts";
+import { isDecoded } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
-import type { QueryContext, SharedMemory, Spilling } from "../query-context.ts";
-import { SharedPart } from "../shared-part.ts";
+import type { QueryContext, SharedMemoryBudget, SpillSettings } from "../query-context.ts";
+import { MemoryReservation } from "../shared-part.ts";
 import type { Steps } from "../steps.ts";
-import { bytesOfValue } from "../value-memory.ts";
+import { measureValueMemory } from "../value-memory.ts";
 
 /** The memory that MongoDB allows a stage before it spills to disk. */
 export const STAGE_BYTES_MAX = 100 * 1024 * 1024;
 
 /** Returns the memory limit of one sort or stage. */
-export function stageBytesMax(memory: SharedMemory | undefined): number {
+export function stageBytesMax(memory: SharedMemoryBudget | undefined): number {
   return memory?.stageBytesMax ?? STAGE_BYTES_MAX;
 }
 
 /** Returns the spill settings, or undefined if the query may not use the disk. */
-export function spillingOf(memory: SharedMemory | undefined): Spilling | undefined {
+export function spillSettingsOf(memory: SharedMemoryBudget | undefined): SpillSettings | undefined {
   return memory?.spilling === "refused" ? undefined : memory?.spilling;
 }
 
 /** The error of a stage that holds more than `bytesMax`. */
-export function exceededMemory(stage: string, bytesMax: number, isRefused = false): Error {
+export function memoryLimitError(stage: string, bytesMax: number, isRefused = false): Error {
   let text =
     `Exceeded memory limit for ${stage}: it may hold ${bytesMax} bytes; ` +
     "query less at a time, or raise --query-max-memory";
@@ -40,9 +40,9 @@ export function exceededMemory(stage: string, bytesMax: number, isRefused = fals
 const DOCUMENT_BYTES = 96;
 
 /** Tracks the memory of one run of a stage, and charges it to the budget that all queries share. */
-export class HeldBytes {
+export class StageMemoryTracker {
   readonly #stage: string;
-  readonly #part: SharedPart;
+  readonly #part: MemoryReservation;
   readonly #bytesMax: number;
   readonly #isRefused: boolean;
   #bytes = 0;
@@ -51,12 +51,12 @@ export class HeldBytes {
    * The caller must call end() when the stage finishes. `canSpill` is true if the stage can move
    * its data to disk.
    */
-  constructor(stage: string, memory: SharedMemory | undefined, canSpill = false) {
+  constructor(stage: string, memory: SharedMemoryBudget | undefined, canSpill = false) {
     this.#stage = stage;
-    this.#part = new SharedPart(memory);
+    this.#part = new MemoryReservation(memory);
     // A stage that spills gets twice the limit, because the data left in memory, such as a single
     // group, cannot be split.
-    const isSpilling = canSpill && spillingOf(memory) !== undefined;
+    const isSpilling = canSpill && spillSettingsOf(memory) !== undefined;
     this.#bytesMax = stageBytesMax(memory) * (isSpilling ? 2 : 1);
     this.#isRefused = canSpill && memory?.spilling === "refused";
   }
@@ -72,7 +72,7 @@ export class HeldBytes {
   add(bytes: number): void {
     this.#bytes += bytes;
     if (this.#bytes > this.#bytesMax) {
-      throw exceededMemory(this.#stage, this.#bytesMax, this.#isRefused);
+      throw memoryLimitError(this.#stage, this.#bytesMax, this.#isRefused);
     }
     this.#part.set(this.#bytes);
   }
@@ -86,12 +86,12 @@ export class HeldBytes {
  * Runs a stage with a memory tracker, which is released when the stage ends or its consumer stops
  * reading.
  */
-export function* holding<T>(
+export function* withMemoryTracker<T>(
   stage: string,
   { memory }: Pick<QueryContext, "memory">,
-  run: (held: HeldBytes) => Steps<T>,
+  run: (held: StageMemoryTracker) => Steps<T>,
 ): Steps<T> {
-  const held = new HeldBytes(stage, memory);
+  const held = new StageMemoryTracker(stage, memory);
   try {
     yield* run(held);
   } finally {
@@ -100,7 +100,7 @@ export function* holding<T>(
 }
 
 /** Estimates the memory use of a document. */
-export function bytesOfDocument(document: MqlDocument): number {
-  if (hasValues(document)) return bytesOfValue(document);
+export function estimateDocumentMemory(document: MqlDocument): number {
+  if (isDecoded(document)) return measureValueMemory(document);
   return DOCUMENT_BYTES + document.length;
 }

@@ -14,10 +14,10 @@ import type { FilterNode } from "../filter/filter-node.ts";
 import type { QueryContext } from "../query-context.ts";
 
 /** Returns the indexable part of a filter, or undefined if there is none. */
-export function indexable(node: FilterNode, context: QueryContext): FilterNode | undefined {
-  if (node.kind === "expression") return ofExpression(node.expression, context);
+export function indexableFilter(node: FilterNode, context: QueryContext): FilterNode | undefined {
+  if (node.kind === "expression") return filterFromExpression(node.expression, context);
   if (node.kind === "and") {
-    return allOf(node.filters.map((each) => indexable(each, context)));
+    return allOf(node.filters.map((each) => indexableFilter(each, context)));
   }
   return hasExpression(node) ? undefined : node;
 }
@@ -44,25 +44,29 @@ function hasExpression(node: FilterNode): boolean {
   }
 }
 
-function ofExpression(expression: BsonValue, context: QueryContext): FilterNode | undefined {
+function filterFromExpression(
+  expression: BsonValue,
+  context: QueryContext,
+): FilterNode | undefined {
   if (!isDocument(expression) || expression.size !== 1) return undefined;
   const [[name, value] = ["", null]] = expression;
   if (!isArray(value)) return undefined;
-  if (name === "$and") return allOf(value.map((each) => ofExpression(each, context)));
+  if (name === "$and") return allOf(value.map((each) => filterFromExpression(each, context)));
   if (value.length !== 2) return undefined;
   const [left = null, right = null] = value;
-  if (name === "$eq") return ofEquality(left, right, context) ?? ofEquality(right, left, context);
-  return name === "$in" ? ofChoice(left, right, context) : undefined;
+  if (name === "$eq")
+    return filterFromEq(left, right, context) ?? filterFromEq(right, left, context);
+  return name === "$in" ? filterFromIn(left, right, context) : undefined;
 }
 
-function ofEquality(field: BsonValue, other: BsonValue, context: QueryContext) {
+function filterFromEq(field: BsonValue, other: BsonValue, context: QueryContext) {
   const path = pathOf(field);
   const known = path === undefined ? undefined : knownValue(other, context);
   if (path === undefined || known === undefined || !isSought(known.value)) return undefined;
   return { kind: "compare", path, operator: "eq", value: known.value } as const;
 }
 
-function ofChoice(field: BsonValue, other: BsonValue, context: QueryContext) {
+function filterFromIn(field: BsonValue, other: BsonValue, context: QueryContext) {
   const path = pathOf(field);
   const values = path === undefined ? undefined : knownValue(other, context)?.value;
   if (path === undefined || !isArray(values) || !values.every(isSought)) return undefined;

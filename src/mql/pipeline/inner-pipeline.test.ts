@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
-import { valuesOf } from "../mql-document.ts";
-import { resultsOf } from "../steps.ts";
+import { toDecoded } from "../mql-document.ts";
+import { resultsWithoutPauses } from "../steps.ts";
 import { sourcesOf, testContext } from "../../../test/support/pipeline-cases.ts";
 import { compilePipeline } from "./compile-pipeline.ts";
 import { InnerPipeline } from "./inner-pipeline.ts";
@@ -24,7 +24,9 @@ test("InnerPipeline pushes down the indexable filter and evaluates the rest itse
     },
   };
   const pipeline = inner(`[{"$match":{"a":1}},{"$sort":{"b":1}},{"$skip":1},{"$limit":1}]`);
-  const found = [...resultsOf(pipeline.runFrom({ collection: "c" }, sources))].map(valuesOf);
+  const found = [...resultsWithoutPauses(pipeline.runFrom({ collection: "c" }, sources))].map(
+    toDecoded,
+  );
   assert.deepEqual(found, [
     new Map([
       ["a", 1],

@@ -11,12 +11,12 @@ import type { QueryContext } from "../query-context.ts";
 import { sortDocuments } from "../sort-documents.ts";
 import type { SortOrder } from "../sort-order.ts";
 import type { Steps } from "../steps.ts";
-import { fieldsOfFilter, topOf } from "./filter-fields.ts";
-import { indexable } from "./indexable-filter.ts";
+import { fieldsOfFilter, topLevelName } from "./filter-fields.ts";
+import { indexableFilter } from "./indexable-filter.ts";
 import type { CollectionName, Pipeline, PipelineSources } from "./pipeline.ts";
-import { joinFields, noFields } from "./stage.ts";
-import { limited, skipped } from "./stages/limit.ts";
-import { matching } from "./stages/match.ts";
+import { unionOfFields, noFields } from "./stage.ts";
+import { limitDocuments, skipDocuments } from "./stages/limit.ts";
+import { filterDocuments } from "./stages/match.ts";
 
 export class InnerPipeline {
   readonly #pipeline: Pipeline;
@@ -47,8 +47,8 @@ export class InnerPipeline {
     if (start.kind !== "documents" || start.fields === undefined) return undefined;
     const filter =
       this.#filter === undefined ? noFields : fieldsOfFilter(this.#filter.node, this.#context);
-    const sort = this.#order?.fields.map(({ path }) => topOf(path));
-    return joinFields([start.fields, filter, new Set(sort)]);
+    const sort = this.#order?.fields.map(({ path }) => topLevelName(path));
+    return unionOfFields([start.fields, filter, new Set(sort)]);
   }
 
   /** Runs the pipeline on the documents of a collection. */
@@ -72,20 +72,22 @@ export class InnerPipeline {
 
   /** Returns the indexable part of the filter for the current values of the variables. */
   #indexable(): FilterNode | undefined {
-    return this.#filter === undefined ? undefined : indexable(this.#filter.node, this.#context);
+    return this.#filter === undefined
+      ? undefined
+      : indexableFilter(this.#filter.node, this.#context);
   }
 
   #started(documents: Steps<MqlDocument>): Steps<MqlDocument> {
     const { start } = this.#pipeline;
     if (start.kind !== "documents") return documents;
     const { skip, limit } = start;
-    let result = this.#filter === undefined ? documents : matching(documents, this.#filter);
+    let result = this.#filter === undefined ? documents : filterDocuments(documents, this.#filter);
     if (this.#order !== undefined) {
       const count = limit === undefined ? undefined : limit + (skip ?? 0);
       const { memory } = this.#context;
       result = sortDocuments(result, this.#order, { count, memory });
     }
-    if (skip !== undefined) result = skipped(result, skip);
-    return limit === undefined ? result : limited(result, limit);
+    if (skip !== undefined) result = skipDocuments(result, skip);
+    return limit === undefined ? result : limitDocuments(result, limit);
   }
 }

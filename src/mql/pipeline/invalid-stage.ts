@@ -2,7 +2,7 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 
 /** Calls `compile` and prefixes the message of any query error with the stage name. */
-export function inStage<T>(stage: string, compile: () => T): T {
+export function withStageErrorPrefix<T>(stage: string, compile: () => T): T {
   try {
     return compile();
   } catch (error) {

@@ -3,10 +3,10 @@ import { findElement } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
-import { LARGE_BYTES, readInSteps } from "../large-values.ts";
-import { fieldOf, hasValues } from "../mql-document.ts";
+import { LARGE_VALUE_BYTES, readInSteps } from "../large-values.ts";
+import { topLevelValue, isDecoded } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import type { Working } from "../steps.ts";
+import type { Pausable } from "../steps.ts";
 import type { FieldPath } from "./field-path.ts";
 
 /**
@@ -15,13 +15,14 @@ import type { FieldPath } from "./field-path.ts";
  */
 export function joinValues(document: MqlDocument, [top = "", ...rest]: FieldPath): BsonValue[] {
   const values: BsonValue[] = [];
-  collect(fieldOf(document, top), rest, values);
+  collect(topLevelValue(document, top), rest, values);
   return values;
 }
 
 /** Works like joinValues(), but decodes a large field with pauses. */
-export function* joinValuesInSteps(document: MqlDocument, path: FieldPath): Working<BsonValue[]> {
-  if (hasValues(document) || document.length <= LARGE_BYTES) return joinValues(document, path);
+export function* joinValuesInSteps(document: MqlDocument, path: FieldPath): Pausable<BsonValue[]> {
+  if (isDecoded(document) || document.length <= LARGE_VALUE_BYTES)
+    return joinValues(document, path);
   const [top = "", ...rest] = path;
   const found = findElement(document, 0, Buffer.from(top, "utf8"));
   const values: BsonValue[] = [];
@@ -33,7 +34,7 @@ function collect(start: BsonValue | undefined, path: FieldPath, into: BsonValue[
   let value = start;
   let depth = 0;
   // A numeric path component is an array index.
-  while (isArray(value) && depth < path.length && isPlace(path[depth] as string)) {
+  while (isArray(value) && depth < path.length && isArrayIndex(path[depth] as string)) {
     value = value[Number(path[depth])];
     depth++;
   }
@@ -49,7 +50,7 @@ function collect(start: BsonValue | undefined, path: FieldPath, into: BsonValue[
   }
 }
 
-export function isPlace(name: string): boolean {
+export function isArrayIndex(name: string): boolean {
   return /^(?:0|[1-9]\d*)$/.test(name);
 }
 

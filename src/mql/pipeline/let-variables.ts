@@ -7,11 +7,11 @@ import { compileExpression } from "../expression/compile-expression.ts";
 import type { Expression } from "../expression/expression.ts";
 import { checkNewVariable } from "../expression/references.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { pausing } from "../pauses.ts";
+import { computeWithPauses } from "../pauses.ts";
 import { innerContext } from "../query-context.ts";
 import type { QueryContext } from "../query-context.ts";
-import type { Working } from "../steps.ts";
-import { joinFields, variablesOf } from "./stage.ts";
+import type { Pausable } from "../steps.ts";
+import { unionOfFields, variablesOf } from "./stage.ts";
 
 export class LetVariables {
   readonly spec: BsonDocument;
@@ -31,7 +31,7 @@ export class LetVariables {
       checkNewVariable(name);
       return [name, compileExpression(value, outer)];
     });
-    this.fields = joinFields(this.#expressions.map(([, { fields }]) => fields));
+    this.fields = unionOfFields(this.#expressions.map(([, { fields }]) => fields));
     this.#values = new Map(outer.variables);
     for (const name of spec.keys()) this.#values.delete(name);
     const laterVariables = new Set([...(outer.laterVariables ?? []), ...spec.keys()]);
@@ -39,9 +39,9 @@ export class LetVariables {
   }
 
   /** Sets the values for a document of the outer pipeline. */
-  *set(document: MqlDocument): Working<void> {
+  *set(document: MqlDocument): Pausable<void> {
     const outer = variablesOf(this.#outer);
-    const values = yield* pausing(this.#evaluate, document);
+    const values = yield* computeWithPauses(this.#evaluate, document);
     this.#values.clear();
     for (const [name, value] of outer) if (value !== undefined) this.#values.set(name, value);
     for (const [at, [name]] of this.#expressions.entries()) {

@@ -12,10 +12,10 @@ import { toBsonDouble, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileFilter } from "../filter/compile-filter.ts";
 import type { Filter } from "../filter/filter.ts";
-import { bytesOf } from "../mql-document.ts";
+import { toEncoded } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
-import { hasText } from "./filter-fields.ts";
+import { hasTextSearch } from "./filter-fields.ts";
 import type { StageSpec } from "./parse-stages.ts";
 import type { Stage } from "./stage.ts";
 import { variablesOf } from "./stage.ts";
@@ -49,7 +49,7 @@ const streaming: ReadonlySet<string> = new Set([
   "$unwind",
 ]);
 
-export interface Metadata {
+export interface PipelineMetadata {
   /** The context with which the stages must be compiled. */
   readonly context: QueryContext & { readonly filter?: Filter };
   /** A stage that sets the metadata variables. It must run first. */
@@ -58,7 +58,7 @@ export interface Metadata {
 
 /** The metadata that documents have after this first stage. */
 export function metadataNames(first: StageSpec | undefined): readonly string[] {
-  if (first?.name === "$match" && hasText(first.argument)) return ["textScore"];
+  if (first?.name === "$match" && hasTextSearch(first.argument)) return ["textScore"];
   return givenByStages.get(first?.name) ?? [];
 }
 
@@ -66,7 +66,10 @@ export function metadataNames(first: StageSpec | undefined): readonly string[] {
  * Sets up the metadata of a pipeline, or returns undefined if it has none. Throws if a stage uses
  * unavailable metadata.
  */
-export function metadataOf(specs: readonly StageSpec[], query: QueryContext): Metadata | undefined {
+export function setUpMetadata(
+  specs: readonly StageSpec[],
+  query: QueryContext,
+): PipelineMetadata | undefined {
   const [first] = specs;
   const names = metadataNames(first);
   checkUses(specs, names);
@@ -100,7 +103,7 @@ export function metadataOf(specs: readonly StageSpec[], query: QueryContext): Me
       *run(documents) {
         begin();
         for (const document of documents) {
-          const score = document && filter.textScore?.(bytesOf(document));
+          const score = document && filter.textScore?.(toEncoded(document));
           if (score !== undefined) values.set("meta.textScore", toBsonDouble(score));
           yield document;
         }

@@ -24,7 +24,7 @@ interface Conditions {
   readonly filters: BsonDocument[];
 }
 
-export function moveMatches(stages: readonly PlannedStage[]): readonly PlannedStage[] {
+export function moveMatchesEarlier(stages: readonly PlannedStage[]): readonly PlannedStage[] {
   const result: (PlannedStage | Conditions)[] = [];
   for (const each of stages) {
     if (each.name !== "$match") result.push(each);
@@ -33,11 +33,11 @@ export function moveMatches(stages: readonly PlannedStage[]): readonly PlannedSt
   return result.map((each) => {
     if (!("match" in each)) return each;
     const { name, rule } = each.match;
-    return { name, rule, argument: joinFilters(each.filters) };
+    return { name, rule, argument: andFilters(each.filters) };
   });
 }
 
-export function joinFilters(filters: readonly BsonDocument[]): BsonDocument {
+export function andFilters(filters: readonly BsonDocument[]): BsonDocument {
   const [first] = filters;
   return filters.length === 1 && first !== undefined ? first : new Map([["$and", filters]]);
 }
@@ -51,7 +51,7 @@ function place(part: BsonDocument, match: StageSpec, stages: (PlannedStage | Con
     const before = stages[at - 1] as PlannedStage | Conditions;
     // An expression must not move before other conditions, because it may throw for documents that
     // they filter out.
-    if ("match" in before ? fields === undefined : !isPassed(before, fields)) break;
+    if ("match" in before ? fields === undefined : !canMoveBefore(before, fields)) break;
     at--;
   }
   const neighbour = [stages[at - 1], stages[at]].find(
@@ -65,7 +65,10 @@ function place(part: BsonDocument, match: StageSpec, stages: (PlannedStage | Con
  * Returns whether a condition can move before a stage. `fields` holds the fields that it reads, or
  * is undefined if they are unknown.
  */
-function isPassed({ name, stage }: PlannedStage, fields: ReadonlySet<string> | undefined): boolean {
+function canMoveBefore(
+  { name, stage }: PlannedStage,
+  fields: ReadonlySet<string> | undefined,
+): boolean {
   if (fields === undefined) return name === "$sort";
   return stage?.passes !== undefined && [...fields].every((field) => stage.passes?.(field));
 }

@@ -2,10 +2,10 @@
 import { isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { hasText } from "./filter-fields.ts";
+import { hasTextSearch } from "./filter-fields.ts";
 import { stageRules } from "./stage-table.ts";
 import type { StageRule } from "./stage-table.ts";
-import type { InnerPlace } from "./stage.ts";
+import type { EnclosingStage } from "./stage.ts";
 
 export interface StageSpec {
   readonly name: string;
@@ -18,7 +18,7 @@ const STAGES_MAX = 1000;
 /**
  * `place` names the enclosing stage of a sub-pipeline, and is undefined for a top-level pipeline.
  */
-export function parseStages(stages: BsonArray, place: InnerPlace | undefined): StageSpec[] {
+export function parseStages(stages: BsonArray, place: EnclosingStage | undefined): StageSpec[] {
   if (stages.length > STAGES_MAX) {
     throw mqlError(7749501, `Pipeline length must be no longer than ${STAGES_MAX} stages`);
   }
@@ -26,7 +26,7 @@ export function parseStages(stages: BsonArray, place: InnerPlace | undefined): S
   specs.forEach((spec, at) => {
     const { name, rule } = spec;
     if (place !== undefined && rule.barredIn?.includes(place) === true) throw barred(name, place);
-    if (name === "$match" && (at > 0 || place === "$facet") && hasText(spec.argument)) {
+    if (name === "$match" && (at > 0 || place === "$facet") && hasTextSearch(spec.argument)) {
       throw mqlError(17313, "$match with $text is only allowed as the first pipeline stage");
     }
     if (rule.kind === "start" && at > 0) {
@@ -67,7 +67,7 @@ const searchStages: ReadonlySet<string> = new Set([
   "$searchMeta",
 ]);
 
-function barred(name: string, place: InnerPlace): Error {
+function barred(name: string, place: EnclosingStage): Error {
   if (place === "$facet") {
     return mqlError(40600, `${name} is not allowed to be used within a $facet stage`);
   }

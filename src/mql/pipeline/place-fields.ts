@@ -4,28 +4,28 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { FieldPath } from "./field-path.ts";
 
 /** Returns all locations at a path, traversing arrays. */
-export function placesAt(value: BsonValue | undefined, path: FieldPath): readonly BsonValue[] {
+export function locationsAt(value: BsonValue | undefined, path: FieldPath): readonly BsonValue[] {
   const [name, ...rest] = path;
   if (name === undefined) {
-    if (value !== undefined && isPlace(value)) return [value];
-    return isArray(value) ? value.filter(isPlace) : [];
+    if (value !== undefined && isLocation(value)) return [value];
+    return isArray(value) ? value.filter(isLocation) : [];
   }
-  if (isArray(value)) return value.filter(isDocument).flatMap((each) => placesAt(each, path));
-  return isDocument(value) ? placesAt(value.get(name), rest) : [];
+  if (isArray(value)) return value.filter(isDocument).flatMap((each) => locationsAt(each, path));
+  return isDocument(value) ? locationsAt(value.get(name), rest) : [];
 }
 
 /** Returns the locations in the first field that has any, including fields of subdocuments. */
-export function firstPlaces(document: BsonDocument): readonly BsonValue[] {
+export function firstLocations(document: BsonDocument): readonly BsonValue[] {
   for (const value of document.values()) {
-    const own = placesAt(value, []);
+    const own = locationsAt(value, []);
     if (own.length > 0) return own;
-    const inner = isDocument(value) ? firstPlaces(value) : [];
+    const inner = isDocument(value) ? firstLocations(value) : [];
     if (inner.length > 0) return inner;
   }
   return [];
 }
 
-function isPlace(value: BsonValue | undefined): boolean {
+function isLocation(value: BsonValue | undefined): boolean {
   if (isArray(value)) return value.length === 2 && value.every(isNumeric);
   if (!isDocument(value)) return false;
   if (typeof value.get("type") === "string") return isArray(value.get("coordinates"));

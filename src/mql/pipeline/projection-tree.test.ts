@@ -3,17 +3,17 @@ import { test } from "node:test";
 import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
-import { valuesOf } from "../mql-document.ts";
+import { toDecoded } from "../mql-document.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
-import { fieldsOfNode, newNode, projector } from "./projection-tree.ts";
+import { fieldsOfNode, newProjectionNode, createProjector } from "./projection-tree.ts";
 import type { ProjectionKind } from "./projection-tree.ts";
 
 /**
  * Builds a tree that lists "b" and "c.d". If `isComputing` is set, it also computes "e" from "a".
  */
 function tree(isComputing: boolean) {
-  const root = newNode();
-  const inner = newNode();
+  const root = newProjectionNode();
+  const inner = newProjectionNode();
   root.listed.add("b");
   root.children.set("c", inner);
   root.order.push("c");
@@ -25,7 +25,7 @@ function tree(isComputing: boolean) {
   return root;
 }
 
-test("projector() gives the same result for encoded and decoded documents", () => {
+test("createProjector() gives the same result for encoded and decoded documents", () => {
   const document = parseExtendedDocument(`{"a":1,"b":2,"c":[{"d":3,"x":4},5],"e":6}`);
   const cases: readonly (readonly [ProjectionKind, boolean, string])[] = [
     ["inclusion", false, `{"b":2,"c":[{"d":3}]}`],
@@ -33,9 +33,9 @@ test("projector() gives the same result for encoded and decoded documents", () =
     ["inclusion", true, `{"b":2,"c":[{"d":3}],"e":1}`],
   ];
   for (const [kind, isComputing, expected] of cases) {
-    const project = projector(kind, tree(isComputing), new Map());
+    const project = createProjector(kind, tree(isComputing), new Map());
     for (const form of [document, encodeDocument(document)]) {
-      assert.equal(printExtendedValue(valuesOf(project(form))), expected);
+      assert.equal(printExtendedValue(toDecoded(project(form))), expected);
     }
   }
 });

@@ -18,16 +18,16 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { buildBsonDocument } from "../../bson/write.ts";
 import type { Expression, Variables } from "../expression/expression.ts";
 import {
-  changedElements,
-  interruptibleValues,
+  mapElementsInterruptibly,
+  decodeInterruptibly,
   isLargeValue,
-  LARGE_BYTES,
-  readLarge,
+  LARGE_VALUE_BYTES,
+  readValueInterruptibly,
 } from "../large-values.ts";
-import { fieldOf, hasValues } from "../mql-document.ts";
+import { topLevelValue, isDecoded } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { fieldPicker, PICKED_FIELDS_MAX } from "./field-picker.ts";
-import { joinFields } from "./stage.ts";
+import { unionOfFields } from "./stage.ts";
 
 export type ProjectionKind = "inclusion" | "exclusion" | "addition";
 
@@ -39,15 +39,15 @@ export interface ProjectionNode {
   readonly order: string[];
 }
 
-export function newNode(): ProjectionNode {
+export function newProjectionNode(): ProjectionNode {
   return { listed: new Set(), children: new Map(), computed: new Map(), order: [] };
 }
 
 /** Returns the named child node, creating it if necessary. */
-export function childOf(node: ProjectionNode, name: string): ProjectionNode {
+export function getOrCreateChild(node: ProjectionNode, name: string): ProjectionNode {
   return getOrCreate(node.children, name, () => {
     node.order.push(name);
-    return newNode();
+    return newProjectionNode();
   });
 }
 
@@ -61,7 +61,7 @@ function computes({ computed, children }: ProjectionNode): boolean {
  */
 export function fieldsOfNode(node: ProjectionNode): ReadonlySet<string> | undefined {
   const own = new Set([...node.listed, ...node.children.keys()]);
-  return joinFields([own, ...expressionsOf(node).map(({ fields }) => fields)]);
+  return unionOfFields([own, ...expressionsOf(node).map(({ fields }) => fields)]);
 }
 
 function expressionsOf({ computed, children }: ProjectionNode): Expression[] {
@@ -69,7 +69,7 @@ function expressionsOf({ computed, children }: ProjectionNode): Expression[] {
 }
 
 /** Returns a function that applies a projection tree to a document. */
-export function projector(
+export function createProjector(
   kind: ProjectionKind,
   node: ProjectionNode,
   variables: Variables,
@@ -79,13 +79,13 @@ export function projector(
   const isPicking = kind === "inclusion" && !isComputing && node.children.size === 0;
   const pick = isPicking && names.size <= PICKED_FIELDS_MAX ? fieldPicker(names) : undefined;
   return (document) => {
-    if (pick !== undefined && !hasValues(document)) return pick(document);
+    if (pick !== undefined && !isDecoded(document)) return pick(document);
     const apply = new Application(kind, document, variables);
-    if (hasValues(document)) return apply.toDocument(node, document);
+    if (isDecoded(document)) return apply.toDocument(node, document);
     const bytes = document;
-    if (bytes.length > LARGE_BYTES && node.children.size > 0) {
+    if (bytes.length > LARGE_VALUE_BYTES && node.children.size > 0) {
       // A large document is decoded first, because the paths that work on bytes cannot pause.
-      const values = kind === "inclusion" ? fieldsNamed(bytes, names) : interruptibleValues(bytes);
+      const values = kind === "inclusion" ? fieldsNamed(bytes, names) : decodeInterruptibly(bytes);
       return apply.toDocument(node, values);
     }
     if (kind === "addition") return apply.addToBytes(node, bytes);
@@ -100,7 +100,7 @@ function fieldsNamed(bytes: Buffer, names: ReadonlySet<string>): BsonDocument {
   const elements = new ElementCursor(bytes);
   while (fields.size < names.size && elements.next()) {
     const { name } = elements;
-    if (names.has(name)) fields.set(name, readLarge(elements));
+    if (names.has(name)) fields.set(name, readValueInterruptibly(elements));
   }
   return fields;
 }
@@ -165,7 +165,7 @@ class Application {
 
   #toValue(node: ProjectionNode, value: BsonValue | undefined): BsonValue | undefined {
     if (isDocument(value)) return this.toDocument(node, value);
-    if (isArray(value)) return changedElements(value, (each) => this.#toValue(node, each));
+    if (isArray(value)) return mapElementsInterruptibly(value, (each) => this.#toValue(node, each));
     if (computes(node)) return this.toDocument(node, empty);
     return this.#kind === "inclusion" ? undefined : value;
   }
@@ -202,13 +202,13 @@ class Application {
     const values = new Map<string, BsonValue | undefined>();
     let isLarge = false;
     for (const name of node.order) {
-      const old = node.children.has(name) ? fieldOf(bytes, name) : undefined;
+      const old = node.children.has(name) ? topLevelValue(bytes, name) : undefined;
       const value = this.#computed(node, name, old);
       values.set(name, value);
       isLarge ||= typeof value === "object" && isLargeValue(value);
     }
     // With large values, the result stays decoded, so that it can later be encoded with pauses.
-    if (isLarge) return withFields(interruptibleValues(bytes), values);
+    if (isLarge) return withFields(decodeInterruptibly(bytes), values);
     const elements = new ElementCursor(bytes);
     return buildBsonDocument((writer) => {
       let copied = 4;

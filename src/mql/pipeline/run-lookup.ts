@@ -1,22 +1,22 @@
 /** Executes $lookup, which joins on fields, through a sub-pipeline, or both. */
 import type { FilterNode } from "../filter/filter-node.ts";
-import { bytesIfSmall, encodeInSteps } from "../large-values.ts";
+import { encodeIfSmall, encodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
-import type { SharedMemory } from "../query-context.ts";
-import { SharedPart } from "../shared-part.ts";
-import type { Steps, Working } from "../steps.ts";
+import type { SharedMemoryBudget } from "../query-context.ts";
+import { MemoryReservation } from "../shared-part.ts";
+import type { Steps, Pausable } from "../steps.ts";
 import { withDocumentsAt } from "./field-path.ts";
 import type { FieldPath } from "./field-path.ts";
-import { joinAll } from "./foreign-join.ts";
+import { joinBatch } from "./foreign-join.ts";
 import type { JoinRule } from "./foreign-join.ts";
-import { bytesOfDocument, STAGE_BYTES_MAX } from "./held-bytes.ts";
+import { estimateDocumentMemory, STAGE_BYTES_MAX } from "./held-bytes.ts";
 import type { InnerPipeline } from "./inner-pipeline.ts";
 import type { LetVariables } from "./let-variables.ts";
 import type { CollectionName, PipelineSources } from "./pipeline.ts";
-import { isTurnAfter } from "./stage.ts";
+import { shouldPauseAfter } from "./stage.ts";
 
-export interface Lookup {
+export interface LookupPlan {
   readonly as: FieldPath;
   /**
    * The local and foreign fields, or undefined if only the sub-pipeline selects the foreign
@@ -31,7 +31,7 @@ export interface Lookup {
    * Whether the sub-pipeline reads no variables, so that its result is the same for all documents.
    */
   readonly isFixed: boolean;
-  readonly memory: SharedMemory | undefined;
+  readonly memory: SharedMemoryBudget | undefined;
   find(filter: FilterNode, sources: PipelineSources): Steps<MqlDocument>;
 }
 
@@ -44,19 +44,20 @@ const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 /** The maximum size of the foreign documents found for a batch of more than one document. */
 const FOUND_BYTES_MAX = 32 * 1024 * 1024;
 
-interface Places {
+interface LookupResources {
   readonly sources: PipelineSources;
   /** The memory reservation for the current matches, held until the next lookup. */
-  readonly part: SharedPart;
+  readonly part: MemoryReservation;
 }
 
 export function* runLookup(
   documents: Steps<MqlDocument>,
-  lookup: Lookup,
+  lookup: LookupPlan,
   sources: PipelineSources,
 ): Steps<MqlDocument> {
-  const run = lookup.join !== undefined ? joined : lookup.isFixed ? withFixed : withOwn;
-  const part = new SharedPart(lookup.memory);
+  const run =
+    lookup.join !== undefined ? joined : lookup.isFixed ? uncorrelatedLookup : correlatedLookup;
+  const part = new MemoryReservation(lookup.memory);
   try {
     yield* run(documents, lookup, { sources, part });
   } finally {
@@ -65,10 +66,10 @@ export function* runLookup(
 }
 
 /** Runs the sub-pipeline once and attaches its result to every document. */
-function* withFixed(
+function* uncorrelatedLookup(
   documents: Steps<MqlDocument>,
-  lookup: Lookup,
-  places: Places,
+  lookup: LookupPlan,
+  places: LookupResources,
 ): Steps<MqlDocument> {
   let found: readonly MqlDocument[] | undefined;
   for (const document of documents) {
@@ -81,15 +82,15 @@ function* withFixed(
       found = yield* collected(pipelineOf(lookup, places.sources), lookup, places.part);
     }
     yield withDocumentsAt(document, lookup.as, found);
-    if (isTurnAfter(document)) yield undefined;
+    if (shouldPauseAfter(document)) yield undefined;
   }
 }
 
 /** Runs the sub-pipeline separately for each document. */
-function* withOwn(
+function* correlatedLookup(
   documents: Steps<MqlDocument>,
-  lookup: Lookup,
-  places: Places,
+  lookup: LookupPlan,
+  places: LookupResources,
 ): Steps<MqlDocument> {
   for (const document of documents) {
     if (document === undefined) {
@@ -99,27 +100,27 @@ function* withOwn(
     yield* lookup.variables.set(document);
     const found = yield* collected(pipelineOf(lookup, places.sources), lookup, places.part);
     yield withDocumentsAt(document, lookup.as, found);
-    if (isTurnAfter(document)) yield undefined;
+    if (shouldPauseAfter(document)) yield undefined;
   }
 }
 
-function pipelineOf({ pipeline, from }: Lookup, sources: PipelineSources): Steps<MqlDocument> {
+function pipelineOf({ pipeline, from }: LookupPlan, sources: PipelineSources): Steps<MqlDocument> {
   if (pipeline === undefined) return [];
   return from === undefined ? pipeline.runAlone(sources) : pipeline.runFrom(from, sources);
 }
 
 function* collected(
   found: Steps<MqlDocument>,
-  { from }: Lookup,
-  part?: SharedPart,
-): Working<readonly MqlDocument[]> {
+  { from }: LookupPlan,
+  part?: MemoryReservation,
+): Pausable<readonly MqlDocument[]> {
   const all: MqlDocument[] = [];
   let bytes = 0;
   for (const each of found) {
-    if (each === undefined || isTurnAfter(each)) yield undefined;
+    if (each === undefined || shouldPauseAfter(each)) yield undefined;
     if (each === undefined) continue;
-    const document = bytesIfSmall(each) ?? (yield* encodeInSteps(each));
-    bytes += bytesOfDocument(document);
+    const document = encodeIfSmall(each) ?? (yield* encodeInSteps(each));
+    bytes += estimateDocumentMemory(document);
     if (bytes > STAGE_BYTES_MAX) throw tooLarge(from);
     part?.set(bytes);
     all.push(document);
@@ -136,8 +137,8 @@ function tooLarge(from: CollectionName | undefined): Error {
 
 function* joined(
   documents: Steps<MqlDocument>,
-  lookup: Lookup,
-  places: Places,
+  lookup: LookupPlan,
+  places: LookupResources,
 ): Steps<MqlDocument> {
   let size = 1;
   let bytes = 0;
@@ -148,7 +149,7 @@ function* joined(
       continue;
     }
     batch.push(document);
-    bytes += bytesOfDocument(document);
+    bytes += estimateDocumentMemory(document);
     if (batch.length < size && bytes < BATCH_BYTES_MAX) continue;
     yield* joinedBatch(batch, lookup, places);
     size = Math.min(2 * size, BATCH_MAX);
@@ -160,15 +161,15 @@ function* joined(
 
 function* joinedBatch(
   batch: readonly MqlDocument[],
-  lookup: Lookup,
-  places: Places,
+  lookup: LookupPlan,
+  places: LookupResources,
 ): Steps<MqlDocument> {
   const { join, as, from } = lookup;
   const { sources, part } = places;
   if (join === undefined) return;
   const find = (filter: FilterNode) => lookup.find(filter, sources);
   const bytesMax = batch.length === 1 ? STAGE_BYTES_MAX : FOUND_BYTES_MAX;
-  const found = yield* joinAll(batch, join, { find, bytesMax, part });
+  const found = yield* joinBatch(batch, join, { find, bytesMax, part });
   if (found === undefined) {
     if (batch.length === 1) throw tooLarge(from);
     const half = batch.length >> 1;
@@ -181,7 +182,7 @@ function* joinedBatch(
     const own = found[at] ?? [];
     const all = lookup.pipeline && (yield* piped(own, document, { lookup, sources }));
     yield withDocumentsAt(document, as, all ?? own);
-    if (isTurnAfter(document)) yield undefined;
+    if (shouldPauseAfter(document)) yield undefined;
   }
 }
 
@@ -189,8 +190,8 @@ function* joinedBatch(
 function* piped(
   found: readonly MqlDocument[],
   document: MqlDocument,
-  { lookup, sources }: { readonly lookup: Lookup; readonly sources: PipelineSources },
-): Working<readonly MqlDocument[]> {
+  { lookup, sources }: { readonly lookup: LookupPlan; readonly sources: PipelineSources },
+): Pausable<readonly MqlDocument[]> {
   const { pipeline, variables } = lookup;
   if (pipeline === undefined) return found;
   yield* variables.set(document);

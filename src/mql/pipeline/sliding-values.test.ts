@@ -5,7 +5,7 @@ import { Double, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { toDouble } from "../../bson/arithmetic.ts";
 import { valueAccumulators } from "../expression/value-accumulators.ts";
-import { slidingFor } from "./sliding-values.ts";
+import { createSlidingAccumulator } from "./sliding-values.ts";
 
 const values: readonly BsonValue[] = Array.from({ length: 300 }, (_, at) => {
   const kinds = [at % 13, BigInt(at), new Double(at % 7), at / 8, null, "x", -at];
@@ -14,7 +14,7 @@ const values: readonly BsonValue[] = Array.from({ length: 300 }, (_, at) => {
 
 test("sliding accumulators give the same results as recomputing each window", () => {
   for (const operator of ["$sum", "$avg", "$min", "$max", "$stdDevPop", "$stdDevSamp"]) {
-    const sliding = slidingFor(operator);
+    const sliding = createSlidingAccumulator(operator);
     assert.ok(sliding);
     const length = 20;
     for (let at = 0; at < values.length; at++) {
@@ -36,10 +36,10 @@ test("sliding accumulators give the same results as recomputing each window", ()
 });
 
 test("sliding sums return no result for values that cannot be subtracted", () => {
-  const sum = slidingFor("$sum");
+  const sum = createSlidingAccumulator("$sum");
   sum?.add(Number.POSITIVE_INFINITY, 0);
   assert.equal(sum?.result(), undefined);
   sum?.remove(Number.POSITIVE_INFINITY, 0);
   assert.equal(sum?.result(), 0);
-  assert.equal(slidingFor("$push"), undefined);
+  assert.equal(createSlidingAccumulator("$push"), undefined);
 });

@@ -11,15 +11,15 @@ import { Decimal128, toBsonDouble, isNumeric, undefinedValue } from "../../bson/
 import type { BsonValue } from "../../bson/types.ts";
 import { compareInSteps } from "../compare-large.ts";
 import { NumberSum } from "../expression/number-sum.ts";
-import { isTurnDue } from "../pauses.ts";
-import type { Working } from "../steps.ts";
+import { shouldPause } from "../pauses.ts";
+import type { Pausable } from "../steps.ts";
 
 type Value = BsonValue | undefined;
 
 /** An accumulator whose values enter at the end of the window and leave at its start. */
-export interface Sliding {
+export interface SlidingAccumulator {
   /** Adds a value. If a generator is returned, the caller must run it to complete the addition. */
-  add(value: Value, index: number): Working<void> | void;
+  add(value: Value, index: number): Pausable<void> | void;
   remove(value: Value, index: number): void;
   /**
    * Returns undefined if the window has values that cannot be handled incrementally. The caller
@@ -29,7 +29,10 @@ export interface Sliding {
 }
 
 /** Returns the incremental version of an accumulator, or undefined if there is none. */
-export function slidingFor(operator: string, compareText?: StringComparator): Sliding | undefined {
+export function createSlidingAccumulator(
+  operator: string,
+  compareText?: StringComparator,
+): SlidingAccumulator | undefined {
   switch (operator) {
     case "$sum":
       return new SlidingSum();
@@ -48,7 +51,7 @@ export function slidingFor(operator: string, compareText?: StringComparator): Sl
   }
 }
 
-class SlidingSum implements Sliding {
+class SlidingSum implements SlidingAccumulator {
   protected count = 0;
   #whole = 0n;
   #longs = 0;
@@ -114,7 +117,7 @@ function isLongText(value: BsonValue): boolean {
  * Implements a sliding $min or $max with a monotonic queue, which keeps only the values that can
  * still become the result.
  */
-class SlidingExtreme implements Sliding {
+class SlidingExtreme implements SlidingAccumulator {
   readonly #sign: number;
   readonly #compareText: StringComparator | undefined;
   readonly #best: { readonly value: BsonValue; readonly index: number }[] = [];
@@ -125,7 +128,7 @@ class SlidingExtreme implements Sliding {
     this.#compareText = compareText;
   }
 
-  add(value: Value, index: number): Working<void> | void {
+  add(value: Value, index: number): Pausable<void> | void {
     if (value === undefined || value === null || value === undefinedValue) return;
     if (isDocumentOrArray(value) || isLongText(value)) return this.#addInSteps(value, index);
     const best = this.#best;
@@ -138,13 +141,13 @@ class SlidingExtreme implements Sliding {
     best.push({ value, index });
   }
 
-  *#addInSteps(value: BsonValue, index: number): Working<void> {
+  *#addInSteps(value: BsonValue, index: number): Pausable<void> {
     const best = this.#best;
     while (best.length > this.#first) {
       const last = best.at(-1)?.value ?? null;
       if (this.#sign * (yield* compareInSteps(value, last, this.#compareText)) <= 0) break;
       best.pop();
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
     }
     best.push({ value, index });
   }
@@ -159,8 +162,8 @@ class SlidingExtreme implements Sliding {
 }
 
 /** Computes a sliding standard deviation from the mean and the sum of squared deviations. */
-class SlidingDeviation implements Sliding {
-  readonly #missing: 0 | 1;
+class SlidingDeviation implements SlidingAccumulator {
+  readonly #correction: 0 | 1;
   #count = 0;
   #mean = 0;
   #squares = 0;
@@ -168,7 +171,7 @@ class SlidingDeviation implements Sliding {
 
   /** `missing` is Bessel's correction: 1 for a sample, and 0 for a population. */
   constructor(missing: 0 | 1) {
-    this.#missing = missing;
+    this.#correction = missing;
   }
 
   add(value: Value): void {
@@ -201,7 +204,7 @@ class SlidingDeviation implements Sliding {
 
   result(): BsonValue | undefined {
     if (this.#fixed > 0) return undefined;
-    const count = this.#count - this.#missing;
+    const count = this.#count - this.#correction;
     return count <= 0 ? null : toBsonDouble(Math.sqrt(Math.max(0, this.#squares) / count));
   }
 }

@@ -1,7 +1,7 @@
 /** The table of all pipeline stages, with the positions in which each is allowed. */
 import type { BsonValue } from "../../bson/types.ts";
 import type { PipelineEnd, PipelineStart } from "./pipeline.ts";
-import type { InnerPlace, Stage, StageCompiler, StageContext } from "./stage.ts";
+import type { EnclosingStage, Stage, StageCompiler, StageContext } from "./stage.ts";
 import { compileAddFields, compileSet } from "./stages/add-fields.ts";
 import { compileBucket, compileSortByCount } from "./stages/bucket.ts";
 import { compileBucketAuto } from "./stages/bucket-auto.ts";
@@ -23,26 +23,26 @@ import { compileReplaceRoot, compileReplaceWith } from "./stages/replace-root.ts
 import { compileSample } from "./stages/sample.ts";
 import { compileSetWindowFields } from "./stages/set-window-fields.ts";
 import { compileSortStage } from "./stages/sort.ts";
-import { compileSpecialStart, specialStages } from "./stages/special-start.ts";
+import { compileEngineSource, engineSourceStages } from "./stages/special-start.ts";
 import { compileUnionWith } from "./stages/union-with.ts";
 import { compileUnwind } from "./stages/unwind.ts";
 import { compileVectorSearch } from "./stages/vector-search.ts";
 
 /** A compiled first stage. It defines the pipeline's input, and may also process that input. */
-export interface Opening {
+export interface SourceStage {
   readonly start: PipelineStart;
   readonly stage?: Stage;
 }
 
 export type StageRule = {
   /** The stages in whose sub-pipelines this stage is not allowed. */
-  readonly barredIn?: readonly InnerPlace[];
+  readonly barredIn?: readonly EnclosingStage[];
 } & (
   | { readonly kind: "stage"; readonly compile: StageCompiler }
   /** A stage that must come first. */
   | {
       readonly kind: "start";
-      readonly compile: (argument: BsonValue, context: StageContext) => Opening;
+      readonly compile: (argument: BsonValue, context: StageContext) => SourceStage;
     }
   /** A stage that must come last. */
   | {
@@ -51,14 +51,14 @@ export type StageRule = {
     }
 );
 
-const everywhere: readonly InnerPlace[] = ["$lookup", "$unionWith", "$facet"];
+const everywhere: readonly EnclosingStage[] = ["$lookup", "$unionWith", "$facet"];
 
-function stage(compile: StageCompiler, barredIn: readonly InnerPlace[] = []): StageRule {
+function stage(compile: StageCompiler, barredIn: readonly EnclosingStage[] = []): StageRule {
   return { kind: "stage", compile, barredIn };
 }
 
-const special = specialStages.map((name): readonly [string, StageRule] => {
-  const compile = (argument: BsonValue) => ({ start: compileSpecialStart(name, argument) });
+const special = engineSourceStages.map((name): readonly [string, StageRule] => {
+  const compile = (argument: BsonValue) => ({ start: compileEngineSource(name, argument) });
   return [name, { kind: "start", compile, barredIn: everywhere }];
 });
 

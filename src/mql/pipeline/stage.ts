@@ -5,9 +5,9 @@ import { isDocument, typeName } from "../../bson/types.ts";
 import type { Variables } from "../expression/expression.ts";
 import type { Filter } from "../filter/filter.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { hasValues } from "../mql-document.ts";
+import { isDecoded } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
-import { isTurnDue, TURN_WORK } from "../pauses.ts";
+import { shouldPause, WORK_PER_SLICE } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Steps } from "../steps.ts";
 import type { Pipeline, PipelineSources } from "./pipeline.ts";
@@ -32,13 +32,13 @@ export interface Stage {
 /**
  * The stage that encloses a sub-pipeline. It determines which stages the sub-pipeline may contain.
  */
-export type InnerPlace = "$lookup" | "$unionWith" | "$facet" | "$merge";
+export type EnclosingStage = "$lookup" | "$unionWith" | "$facet" | "$merge";
 
 export interface StageContext extends QueryContext {
   /** The filter that provides the text score to $sort. */
   readonly filter?: Filter | undefined;
   /** Compiles the pipeline of a stage. `context` may have more variables. */
-  compileInner(stages: BsonArray, place: InnerPlace, context?: QueryContext): Pipeline;
+  compileInner(stages: BsonArray, place: EnclosingStage, context?: QueryContext): Pipeline;
 }
 
 /** Compiles a stage. `following` holds the later stages, if they are known. */
@@ -49,15 +49,17 @@ export type StageCompiler = (
 ) => Stage;
 
 /** The maximum number of documents that a stage processes between pauses. */
-export const TURN_DOCUMENTS = 256;
+export const DOCUMENTS_PER_SLICE = 256;
 
 /**
  * Counts the work for one document, and returns true if the stage must yield a pause. Every stage
  * that creates or drops documents calls this, so the work of later stages is checked too.
  */
-export function isTurnAfter(document: MqlDocument): boolean {
-  countWork(TURN_WORK / TURN_DOCUMENTS + (hasValues(document) ? 0 : document.length >> 5));
-  return isTurnDue();
+export function shouldPauseAfter(document: MqlDocument): boolean {
+  countWork(
+    WORK_PER_SLICE / DOCUMENTS_PER_SLICE + (isDecoded(document) ? 0 : document.length >> 5),
+  );
+  return shouldPause();
 }
 
 const noVariables: Variables = new Map();
@@ -78,7 +80,7 @@ export function documentArgument(
 }
 
 /** Returns the union of sets of fields, or undefined if any set is undefined. */
-export function joinFields(
+export function unionOfFields(
   sets: Iterable<ReadonlySet<string> | undefined>,
 ): ReadonlySet<string> | undefined {
   const all = new Set<string>();

@@ -4,7 +4,7 @@ import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { mongoCodeOf } from "../mql-error.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
-import { windowRule } from "./window-bounds.ts";
+import { compileWindowBounds } from "./window-bounds.ts";
 
 const context = {
   ...testContext,
@@ -14,11 +14,11 @@ const place = { sortBy: [{ path: "t", isDescending: false }], context };
 
 function windows(window: string, sortValues: string): string {
   const values = parseExtendedJson(sortValues) as BsonArray;
-  const windowOf = windowRule(parseExtendedJson(window), place)(values, values.length);
+  const windowOf = compileWindowBounds(parseExtendedJson(window), place)(values, values.length);
   return values.map((_, at) => windowOf(at).join("-")).join(" ");
 }
 
-test("windowRule() computes the window of each document", () => {
+test("compileWindowBounds() computes the window of each document", () => {
   const cases = [
     [`{}`, `[1,2,3]`, "0-3 0-3 0-3"],
     [`{"documents":[-1,0]}`, `[1,2,3]`, "0-1 0-2 1-3"],
@@ -35,7 +35,7 @@ test("windowRule() computes the window of each document", () => {
   }
 });
 
-test("windowRule() rejects invalid windows", () => {
+test("compileWindowBounds() rejects invalid windows", () => {
   const cases = [
     [`1`, 9],
     [`{"documents":[0,1],"range":[0,1]}`, 9],

@@ -23,16 +23,16 @@ type Window = readonly [start: number, end: number];
  * Takes the ordered sort values of a partition, and returns a function that maps a document's index
  * to its window.
  */
-export type WindowRule = (
+export type WindowBounds = (
   sortValues: readonly SortValue[],
   count: number,
 ) => (at: number) => Window;
 
-export const wholePartition: WindowRule = (_, count) => () => [0, count];
+export const wholePartitionBounds: WindowBounds = (_, count) => () => [0, count];
 
 type Bound = "unbounded" | BsonNumber;
 
-export interface WindowPlace {
+export interface WindowContext {
   readonly sortBy: readonly SortField[];
   readonly context: StageContext;
 }
@@ -41,7 +41,7 @@ function failed(text: string): Error {
   return mqlError("FailedToParse", text);
 }
 
-export function windowRule(window: BsonValue, place: WindowPlace): WindowRule {
+export function compileWindowBounds(window: BsonValue, place: WindowContext): WindowBounds {
   if (!isDocument(window)) throw failed("'window' field must be an object");
   const [documents, range, unit] = ["documents", "range", "unit"].map((name) => window.get(name));
   if (documents !== undefined && range !== undefined) {
@@ -58,7 +58,7 @@ export function windowRule(window: BsonValue, place: WindowPlace): WindowRule {
   const text =
     "'window' field can only contain 'documents' as the only argument or 'range' with an";
   checkSize(window, 0, `${text} optional 'unit' field`);
-  return wholePartition;
+  return wholePartitionBounds;
 }
 
 function checkSize(window: BsonDocument, size: number, text: string): void {
@@ -67,7 +67,7 @@ function checkSize(window: BsonDocument, size: number, text: string): void {
 
 function boundsOf(
   given: BsonValue,
-  place: WindowPlace,
+  place: WindowContext,
   check: (value: BsonValue) => BsonNumber,
 ): readonly [Bound, Bound] {
   if (!isArray(given) || given.length !== 2) {
@@ -84,7 +84,7 @@ function boundsOf(
 /** Parses one bound. "current" is the same as an offset of 0. */
 function boundOf(
   given: BsonValue,
-  { context }: WindowPlace,
+  { context }: WindowContext,
   check: (value: BsonValue) => BsonNumber,
 ): Bound {
   if (given === "unbounded") return given;
@@ -105,9 +105,9 @@ function documentBound(value: BsonValue): BsonNumber {
 
 function documentsRule(
   [lower, upper]: readonly [Bound, Bound],
-  { sortBy }: WindowPlace,
-): WindowRule {
-  if (lower === "unbounded" && upper === "unbounded") return wholePartition;
+  { sortBy }: WindowContext,
+): WindowBounds {
+  if (lower === "unbounded" && upper === "unbounded") return wholePartitionBounds;
   if (sortBy.length === 0) throw mqlError(5339901, "Document-based bounds require a sortBy");
   const before = Number(lower);
   const behind = Number(upper);
@@ -118,7 +118,7 @@ function documentsRule(
   };
 }
 
-function rangeRule(window: BsonDocument, range: BsonValue, place: WindowPlace): WindowRule {
+function rangeRule(window: BsonDocument, range: BsonValue, place: WindowContext): WindowBounds {
   const unit = window.get("unit");
   const rest = unit === undefined ? "'unit'" : "'range'";
   const given = unit === undefined ? "range" : "unit";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
-import { resultsOf } from "../steps.ts";
-import { windowOutput } from "./window-output.ts";
+import { resultsWithoutPauses } from "../steps.ts";
+import { compileWindowOutput } from "./window-output.ts";
 
 const context = {
   ...testContext,
@@ -13,7 +13,7 @@ const place = { sortBy: [{ path: "t", isDescending: false }], context };
 
 /** Returns the result for each document, and the number of times an input was read. */
 function run(spec: string, numbers: readonly number[]) {
-  const output = windowOutput("a", parseExtendedJson(spec), place);
+  const output = compileWindowOutput("a", parseExtendedJson(spec), place);
   let reads = 0;
   const steps = output.run({
     count: numbers.length,
@@ -25,10 +25,10 @@ function run(spec: string, numbers: readonly number[]) {
     isTied: () => false,
     windowOf: output.rule(numbers, numbers.length),
   });
-  return { values: [...resultsOf(steps)], reads };
+  return { values: [...resultsWithoutPauses(steps)], reads };
 }
 
-test("windowOutput() accumulates incrementally while a window grows", () => {
+test("compileWindowOutput() accumulates incrementally while a window grows", () => {
   const numbers = Array.from({ length: 100 }, (_, at) => at);
   const growing = run(`{"$sum":"$v","window":{"documents":["unbounded","current"]}}`, numbers);
   assert.deepEqual(growing, { values: numbers.map((at) => (at * (at + 1)) / 2), reads: 100 });
@@ -36,7 +36,7 @@ test("windowOutput() accumulates incrementally while a window grows", () => {
   assert.deepEqual(sliding.values, [[0], [0, 1], [1, 2]]);
 });
 
-test("windowOutput() supports functions over whole partitions", () => {
+test("compileWindowOutput() supports functions over whole partitions", () => {
   assert.deepEqual(run(`{"$shift":{"output":"$v","by":1}}`, [1, 2, 3]).values, [2, 3, null]);
 });
 

@@ -6,34 +6,38 @@ import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileAccumulator } from "../expression/accumulators.ts";
 import type { Expression } from "../expression/expression.ts";
-import type { Partition } from "../expression/window-function.ts";
+import type { PartitionInputs } from "../expression/window-function.ts";
 import { compileWindowFunction } from "../expression/window-functions.ts";
 import { mongoCodeOf, mqlError } from "../mql-error.ts";
 import type { Steps } from "../steps.ts";
-import { slidingFor } from "./sliding-values.ts";
-import { wholePartition, windowRule } from "./window-bounds.ts";
-import type { WindowPlace, WindowRule } from "./window-bounds.ts";
-import { accumulatedValues, endValues } from "./window-values.ts";
+import { createSlidingAccumulator } from "./sliding-values.ts";
+import { wholePartitionBounds, compileWindowBounds } from "./window-bounds.ts";
+import type { WindowContext, WindowBounds } from "./window-bounds.ts";
+import { accumulateWindows, firstOrLastOfWindows } from "./window-values.ts";
 import type { WindowAccumulator } from "./window-values.ts";
 
 export interface WindowOutput {
   /** The expressions that must be evaluated for each document. */
   readonly inputs: readonly Expression[];
-  readonly rule: WindowRule;
+  readonly rule: WindowBounds;
   /** Yields one result for each document. The partition's windows must come from `rule`. */
-  run(partition: Partition): Steps<BsonValue>;
+  run(partition: PartitionInputs): Steps<BsonValue>;
 }
 
 /** The accumulators that cannot be used as window functions. */
 const groupOnly: ReadonlySet<string> = new Set(["$accumulator", "$mergeObjects"]);
 
-export function windowOutput(name: string, spec: BsonValue, place: WindowPlace): WindowOutput {
+export function compileWindowOutput(
+  name: string,
+  spec: BsonValue,
+  place: WindowContext,
+): WindowOutput {
   if (!isDocument(spec)) {
     throw mqlError("FailedToParse", `The field '${name}' must be an object`);
   }
   const [operator, argument] = functionOf(spec);
   const window = spec.get("window");
-  const rule = window === undefined ? wholePartition : windowRule(window, place);
+  const rule = window === undefined ? wholePartitionBounds : compileWindowBounds(window, place);
   const own = compileWindowFunction(operator, argument, place.context);
   if (own !== undefined) {
     checkArguments(operator, spec);
@@ -45,9 +49,9 @@ export function windowOutput(name: string, spec: BsonValue, place: WindowPlace):
   checkArguments(operator, spec);
   const inputs = [accumulator.rule.input];
   if (operator === "$first" || operator === "$last") {
-    return { inputs, rule, run: (partition) => endValues(operator, partition) };
+    return { inputs, rule, run: (partition) => firstOrLastOfWindows(operator, partition) };
   }
-  return { inputs, rule, run: (partition) => accumulatedValues(accumulator, partition) };
+  return { inputs, rule, run: (partition) => accumulateWindows(accumulator, partition) };
 }
 
 function functionOf(spec: BsonDocument): readonly [string, BsonValue] {
@@ -66,12 +70,15 @@ const UNKNOWN_GROUP_OPERATOR = 15952;
 function accumulatorOf(
   operator: string,
   argument: BsonValue,
-  { context }: WindowPlace,
+  { context }: WindowContext,
 ): WindowAccumulator {
   try {
     const rule = compileAccumulator(operator, argument, context);
     const name = operator === "$count" ? "$sum" : operator;
-    return { rule, createSliding: () => slidingFor(name, context.collation?.compareText) };
+    return {
+      rule,
+      createSliding: () => createSlidingAccumulator(name, context.collation?.compareText),
+    };
   } catch (error) {
     throw mongoCodeOf(error) === UNKNOWN_GROUP_OPERATOR ? unknownFunction(operator) : error;
   }

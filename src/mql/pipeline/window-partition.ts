@@ -5,14 +5,14 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { Expression } from "../expression/expression.ts";
-import type { Value } from "../expression/scope.ts";
+import type { MaybeValue } from "../expression/scope.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { attempt, isTurnDue, resumed, unfinished } from "../pauses.ts";
+import { tryWithoutPausing, shouldPause, computeInSlices, unfinished } from "../pauses.ts";
 import { Spool } from "../spill/spool.ts";
-import type { Steps, Working } from "../steps.ts";
-import { bytesOfValue } from "../value-memory.ts";
-import { HeldBytes } from "./held-bytes.ts";
-import { isTurnAfter, variablesOf } from "./stage.ts";
+import type { Steps, Pausable } from "../steps.ts";
+import { measureValueMemory } from "../value-memory.ts";
+import { StageMemoryTracker } from "./held-bytes.ts";
+import { shouldPauseAfter, variablesOf } from "./stage.ts";
 import type { StageContext } from "./stage.ts";
 import type { WindowOutput } from "./window-output.ts";
 
@@ -26,10 +26,10 @@ export interface WindowPlan {
 }
 
 /** An evaluated input, or its error. The error is thrown only if a window needs the value. */
-type Cell = Value | Error;
+type Cell = MaybeValue | Error;
 
 interface Column {
-  readonly evaluate: (document: MqlDocument) => Value;
+  readonly evaluate: (document: MqlDocument) => MaybeValue;
   readonly cells: Cell[];
 }
 
@@ -42,8 +42,8 @@ const ERROR_BYTES = 1_024;
 export class WindowPartition {
   readonly #plan: WindowPlan;
   readonly #spool: Spool;
-  readonly #held: HeldBytes;
-  readonly #sortValues: Value[] = [];
+  readonly #held: StageMemoryTracker;
+  readonly #sortValues: MaybeValue[] = [];
   readonly #ties: boolean[] = [];
   /** The input columns of each output. */
   readonly #columns: readonly (readonly Column[])[];
@@ -53,7 +53,7 @@ export class WindowPartition {
     const { context, outputs } = plan;
     this.#plan = plan;
     this.#spool = new Spool(STAGE, context.memory);
-    this.#held = new HeldBytes(STAGE, context.memory, true);
+    this.#held = new StageMemoryTracker(STAGE, context.memory, true);
     const variables = variablesOf(context);
     this.#columns = outputs.map(({ inputs }) => {
       return inputs.map((input) => {
@@ -62,25 +62,26 @@ export class WindowPartition {
     });
   }
 
-  *add(document: MqlDocument, isTied: boolean): Working<void> {
+  *add(document: MqlDocument, isTied: boolean): Pausable<void> {
     const { sortValue, context } = this.#plan;
     let bytes = TIE_BYTES;
     this.#ties.push(isTied);
     if (sortValue !== undefined) {
-      const evaluate = (own: MqlDocument): Value => sortValue.evaluate(own, variablesOf(context));
-      const first = attempt(evaluate, document);
-      const value = first === unfinished ? yield* resumed(evaluate, document) : first;
+      const evaluate = (own: MqlDocument): MaybeValue =>
+        sortValue.evaluate(own, variablesOf(context));
+      const first = tryWithoutPausing(evaluate, document);
+      const value = first === unfinished ? yield* computeInSlices(evaluate, document) : first;
       this.#sortValues.push(value);
-      bytes += bytesOfValue(value);
+      bytes += measureValueMemory(value);
     }
     for (const columns of this.#columns) {
       for (const { evaluate, cells } of columns) {
-        if (isTurnDue()) yield undefined;
+        if (shouldPause()) yield undefined;
         try {
-          const first = attempt(evaluate, document);
-          const value = first === unfinished ? yield* resumed(evaluate, document) : first;
+          const first = tryWithoutPausing(evaluate, document);
+          const value = first === unfinished ? yield* computeInSlices(evaluate, document) : first;
           cells.push(value);
-          bytes += bytesOfValue(value);
+          bytes += measureValueMemory(value);
         } catch (error) {
           if (!isCronosError(error)) throw error;
           cells.push(error);
@@ -102,11 +103,11 @@ export class WindowPartition {
         while ((value = run.next().value as BsonValue | undefined) === undefined) yield undefined;
         values.push(value);
       }
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
       const complete = (own: MqlDocument): MqlDocument => this.#plan.withValues(own, values);
-      const result = attempt(complete, document);
-      yield result === unfinished ? yield* resumed(complete, document) : result;
-      if (isTurnAfter(document)) yield undefined;
+      const result = tryWithoutPausing(complete, document);
+      yield result === unfinished ? yield* computeInSlices(complete, document) : result;
+      if (shouldPauseAfter(document)) yield undefined;
     }
   }
 

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileAccumulator } from "../expression/accumulators.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
-import { resultsOf } from "../steps.ts";
-import { slidingFor } from "./sliding-values.ts";
-import { accumulatedValues } from "./window-values.ts";
+import { resultsWithoutPauses } from "../steps.ts";
+import { createSlidingAccumulator } from "./sliding-values.ts";
+import { accumulateWindows } from "./window-values.ts";
 
-test("accumulatedValues() reads long windows once, however they move", () => {
+test("accumulateWindows() reads long windows once, however they move", () => {
   const count = 5000;
   const numbers = Array.from({ length: count }, (_, at) => at % 10);
   const windows = [
@@ -16,7 +16,7 @@ test("accumulatedValues() reads long windows once, however they move", () => {
   ];
   const source = {
     rule: compileAccumulator("$sum", "$v", testContext),
-    createSliding: () => slidingFor("$sum"),
+    createSliding: () => createSlidingAccumulator("$sum"),
   };
   for (const windowOf of windows) {
     let reads = 0;
@@ -25,7 +25,7 @@ test("accumulatedValues() reads long windows once, however they move", () => {
       return numbers[at];
     };
     const partition = { count, inputAt, sortValues: [], isTied: () => false, windowOf };
-    const found = [...resultsOf(accumulatedValues(source, partition))];
+    const found = [...resultsWithoutPauses(accumulateWindows(source, partition))];
     for (let at = 0; at < count; at += 97) {
       const wanted = numbers.slice(...windowOf(at)).reduce((sum, each) => sum + each, 0);
       assert.equal(found[at], wanted);

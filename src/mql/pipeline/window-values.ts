@@ -1,19 +1,19 @@
 /** Evaluates an accumulator over the consecutive windows of a $setWindowFields partition. */
 import { countWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import type { AccumulatorRule } from "../expression/accumulator.ts";
-import { addOrSteps } from "../expression/value-accumulators.ts";
-import type { Partition } from "../expression/window-function.ts";
-import { isTurnDue } from "../pauses.ts";
-import type { Steps, Working } from "../steps.ts";
-import type { Sliding } from "./sliding-values.ts";
+import type { CompiledAccumulator } from "../expression/accumulator.ts";
+import { addOrReturnSteps } from "../expression/value-accumulators.ts";
+import type { PartitionInputs } from "../expression/window-function.ts";
+import { shouldPause } from "../pauses.ts";
+import type { Steps, Pausable } from "../steps.ts";
+import type { SlidingAccumulator } from "./sliding-values.ts";
 
 export interface WindowAccumulator {
-  readonly rule: AccumulatorRule;
+  readonly rule: CompiledAccumulator;
   /**
    * Creates the incremental accumulator for long windows, or returns undefined if there is none.
    */
-  createSliding(): Sliding | undefined;
+  createSliding(): SlidingAccumulator | undefined;
 }
 
 /**
@@ -24,11 +24,12 @@ const LONG_WINDOW = 64;
 /** The cost, in work units, of adding a value to a window or removing it. */
 const VALUE_WORK = 4;
 
-export function* accumulatedValues(
+export function* accumulateWindows(
   { rule, createSliding }: WindowAccumulator,
-  { count, windowOf, inputAt }: Partition,
+  { count, windowOf, inputAt }: PartitionInputs,
 ): Steps<BsonValue> {
-  const moving = createSliding() && new MovingWindow(createSliding as () => Sliding, inputAt);
+  const moving =
+    createSliding() && new MovingWindow(createSliding as () => SlidingAccumulator, inputAt);
   // This accumulator is reused as long as the window only grows.
   let accumulator = rule.create();
   let from = 0;
@@ -51,10 +52,10 @@ export function* accumulatedValues(
         to = start;
       }
       for (; to < end; to++) {
-        const steps = accumulator.isFull ? undefined : addOrSteps(accumulator, inputAt(to));
+        const steps = accumulator.isFull ? undefined : addOrReturnSteps(accumulator, inputAt(to));
         if (steps !== undefined) yield* steps;
         countWork(VALUE_WORK);
-        if (isTurnDue()) yield undefined;
+        if (shouldPause()) yield undefined;
       }
       result = accumulator.result() ?? null;
     }
@@ -64,14 +65,14 @@ export function* accumulatedValues(
 
 /** A sliding window and its incremental accumulator. */
 class MovingWindow {
-  readonly #create: () => Sliding;
-  readonly #inputAt: Partition["inputAt"];
-  #content: Sliding;
+  readonly #create: () => SlidingAccumulator;
+  readonly #inputAt: PartitionInputs["inputAt"];
+  #content: SlidingAccumulator;
   #start = 0;
   #end = 0;
   #removed = 0;
 
-  constructor(create: () => Sliding, inputAt: Partition["inputAt"]) {
+  constructor(create: () => SlidingAccumulator, inputAt: PartitionInputs["inputAt"]) {
     this.#create = create;
     this.#inputAt = inputAt;
     this.#content = create();
@@ -81,7 +82,7 @@ class MovingWindow {
    * Moves the window and returns its result, or undefined if the caller must recompute it from
    * scratch.
    */
-  *moveTo(start: number, end: number): Working<BsonValue | undefined> {
+  *moveTo(start: number, end: number): Pausable<BsonValue | undefined> {
     const isUsable = this.#start <= start && start < this.#end && this.#end <= end;
     // Removing doubles accumulates rounding errors, so the state is also rebuilt after a window's
     // worth of removals.
@@ -101,16 +102,16 @@ class MovingWindow {
         this.#removed++;
       }
       countWork(VALUE_WORK);
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
     }
     return content.result();
   }
 }
 
 /** Implements $first and $last, which read only one document of each window. */
-export function* endValues(
+export function* firstOrLastOfWindows(
   which: "$first" | "$last",
-  { count, windowOf, inputAt }: Partition,
+  { count, windowOf, inputAt }: PartitionInputs,
 ): Steps<BsonValue> {
   for (let index = 0; index < count; index++) {
     const [start, end] = windowOf(index);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isAnchored, lengthsOf, requiredText } from "./analyze.ts";
+import { isAnchored, matchLengthRange, requiredLiteral } from "./analyze.ts";
 import { parsePattern } from "./parse-pattern.ts";
 
 test("the analysis of a pattern holds for all of its matches", () => {
@@ -13,6 +13,10 @@ test("the analysis of a pattern holds for all of its matches", () => {
   ];
   for (const [pattern, ...wanted] of cases) {
     const { root } = parsePattern(pattern, "");
-    assert.deepEqual([isAnchored(root), lengthsOf(root), requiredText(root)], wanted, pattern);
+    assert.deepEqual(
+      [isAnchored(root), matchLengthRange(root), requiredLiteral(root)],
+      wanted,
+      pattern,
+    );
   }
 });

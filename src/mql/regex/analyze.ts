@@ -1,8 +1,8 @@
 /** Statically analyzes parsed patterns, so that the matchers can skip work. */
-import { ASCII } from "./char-set.ts";
+import { ASCII_END } from "./char-set.ts";
 import type { CharSet } from "./char-set.ts";
 import { childrenOf, someNode } from "./syntax.ts";
-import type { LookNode, PatternNode } from "./syntax.ts";
+import type { LookaroundNode, PatternNode } from "./syntax.ts";
 
 /** Returns whether a finite automaton can match the pattern. */
 export function isRegular(root: PatternNode): boolean {
@@ -25,7 +25,7 @@ type Lengths = readonly [min: number, max: number];
 const lengths = new WeakMap<PatternNode, Lengths>();
 
 /** Returns the minimum and maximum length of a match, in characters. */
-export function lengthsOf(node: PatternNode): Lengths {
+export function matchLengthRange(node: PatternNode): Lengths {
   const known = lengths.get(node) ?? measure(node);
   lengths.set(node, known);
   return known;
@@ -35,7 +35,7 @@ function measure(node: PatternNode): Lengths {
   if (node.kind === "char") return [1, 1];
   if (node.kind === "reference") return [0, Infinity];
   if (node.kind === "look") return [0, 0];
-  const all = childrenOf(node).map(lengthsOf);
+  const all = childrenOf(node).map(matchLengthRange);
   if (node.kind === "choice") {
     return all.reduce((a, b) => [Math.min(a[0], b[0]), Math.max(a[1], b[1])]);
   }
@@ -50,14 +50,14 @@ function measure(node: PatternNode): Lengths {
  * empty or start with a backreference.
  */
 export function firstBytes(node: PatternNode): Uint8Array | undefined {
-  if (lengthsOf(node)[0] === 0) return undefined;
+  if (matchLengthRange(node)[0] === 0) return undefined;
   const sets = new Set<CharSet | undefined>();
   collectFirst(node, sets);
-  const table = new Uint8Array(256).fill(1, ASCII);
+  const table = new Uint8Array(256).fill(1, ASCII_END);
   for (const set of sets) {
     if (set === undefined) return undefined;
     const { ascii } = set;
-    for (let byte = 0; byte < ASCII; byte++) table[byte] ||= ascii[byte] as number;
+    for (let byte = 0; byte < ASCII_END; byte++) table[byte] ||= ascii[byte] as number;
   }
   return table;
 }
@@ -71,12 +71,12 @@ function collectFirst(node: PatternNode, sets: Set<CharSet | undefined>): void {
   if (node.kind === "look") return;
   for (const child of childrenOf(node)) {
     collectFirst(child, sets);
-    if (node.kind === "sequence" && lengthsOf(child)[0] > 0) return;
+    if (node.kind === "sequence" && matchLengthRange(child)[0] > 0) return;
   }
 }
 
 /** Returns the longest literal that a matching subject must contain, which may be "". */
-export function requiredText(node: PatternNode): string {
+export function requiredLiteral(node: PatternNode): string {
   if (node.kind === "char") return node.text ?? "";
   const isOptional = node.kind === "repeat" ? node.min === 0 : node.kind === "choice";
   if (isOptional || (node.kind === "look" && node.isNegative)) return "";
@@ -84,7 +84,7 @@ export function requiredText(node: PatternNode): string {
   let run = "";
   for (const child of childrenOf(node)) {
     run = child.kind === "char" && child.text !== undefined ? run + child.text : "";
-    const text = run === "" ? requiredText(child) : run;
+    const text = run === "" ? requiredLiteral(child) : run;
     if (text.length >= longest.length) longest = text;
   }
   return longest;
@@ -93,18 +93,18 @@ export function requiredText(node: PatternNode): string {
 /** A single character, optionally preceded by a lookaround (its guard), as in `(?!spam).`. */
 export interface GuardedChar {
   readonly set: CharSet;
-  readonly guard?: LookNode;
+  readonly guard?: LookaroundNode;
 }
 
 export function guardedChar(node: PatternNode): GuardedChar | undefined {
   if (node.kind === "char") return { set: node.set };
   const [guard, char, ...rest] = node.kind === "sequence" ? node.parts : [];
   if (guard?.kind !== "look" || char?.kind !== "char" || rest.length > 0) return undefined;
-  return isPure(guard) ? { set: char.set, guard } : undefined;
+  return isCaptureFree(guard) ? { set: char.set, guard } : undefined;
 }
 
 /** Returns whether a node's result depends only on the position, and the node captures nothing. */
-export function isPure(node: PatternNode): boolean {
+export function isCaptureFree(node: PatternNode): boolean {
   return !someNode(node, ({ kind }) => kind === "group" || kind === "reference" || kind === "keep");
 }
 

@@ -9,7 +9,7 @@ import {
   subjectOf,
 } from "../../../test/support/patterns.ts";
 import { rounds } from "../../../test/support/torture.ts";
-import { completed } from "../pauses.ts";
+import { runOrAbandon } from "../pauses.ts";
 import { Backtracker } from "./backtracker.ts";
 
 const patterns = fc.tuple(commonPatterns(false), commonPatterns(false)).chain(([a, b]) => {
@@ -30,7 +30,7 @@ test("Backtracker finds the same groups if it pauses at every step", () => {
       // Each pause may cost a step, which must not bring the search to its limit.
       fc.pre(subject.steps < 100_000);
     } while (step.done !== true);
-    assert.deepEqual(step.value, completed(new Backtracker(program, subjectOf(text)).find(0)));
+    assert.deepEqual(step.value, runOrAbandon(new Backtracker(program, subjectOf(text)).find(0)));
   });
   fc.assert(property, { numRuns: rounds(500, 50_000) });
 });

@@ -14,11 +14,11 @@
  * Methods that return the next instruction, or FAILED, leave the subject position in #position.
  */
 import { countWork } from "../../base/work-meter.ts";
-import type { Working } from "../steps.ts";
-import { ASCII, casesOf } from "./char-set.ts";
+import type { Pausable } from "../steps.ts";
+import { ASCII_END, caseVariantsOf } from "./char-set.ts";
 import { Op } from "./program.ts";
 import type { Instruction, Program } from "./program.ts";
-import type { Subject } from "./subject.ts";
+import type { RegexSubject } from "./subject.ts";
 
 /** The step limit is a base amount plus an amount per byte of the subject, up to STEPS_MAX. */
 const STEPS_BASE = 3_000_000;
@@ -74,7 +74,7 @@ class Body {
 
 export class Backtracker {
   readonly #program: Program;
-  readonly #subject: Subject;
+  readonly #subject: RegexSubject;
   readonly #registers: number[];
   readonly #stepsMax: number;
   /**
@@ -86,7 +86,7 @@ export class Backtracker {
   /**
    * Caches the result of each (?=.*x) lookahead, with the range of positions for which it is valid.
    */
-  #sought: Map<number, { from: number; to: number; isFound: boolean }> | undefined;
+  #lookaheadCache: Map<number, { from: number; to: number; isFound: boolean }> | undefined;
   #body = new Body();
   #entry: number = Entry.fresh;
   /** The position in the captured group up to which the current backreference has been compared. */
@@ -94,7 +94,7 @@ export class Backtracker {
   #position = 0;
   #pausedAt = 0;
 
-  constructor(program: Program, subject: Subject) {
+  constructor(program: Program, subject: RegexSubject) {
     this.#program = program;
     this.#subject = subject;
     this.#registers = Array<number>(program.registerCount);
@@ -106,7 +106,7 @@ export class Backtracker {
    * Returns the registers of the first match at or after `from`. Throws if the step limit is
    * exceeded.
    */
-  *find(from: number): Working<readonly number[] | undefined> {
+  *find(from: number): Pausable<readonly number[] | undefined> {
     const subject = this.#subject;
     const registers = this.#registers;
     const { bytes, end } = subject;
@@ -131,7 +131,7 @@ export class Backtracker {
       }
       registers[1] = last;
       if (last !== FAILED) return registers;
-      if (this.#sought !== undefined) at = this.#lastExcluded(at);
+      if (this.#lookaheadCache !== undefined) at = this.#lastExcluded(at);
       for (let count = 1; at < end && run?.has(subject.pointAt(at)) === true; count++) {
         at += subject.width;
         if (count % SCAN_BYTES > 0) continue;
@@ -150,7 +150,7 @@ export class Backtracker {
   #lastExcluded(at: number): number {
     const { code } = this.#program;
     for (let pc = 0, look = code[0]; look?.op === Op.look; look = code[(pc = look.target)]) {
-      const known = this.#sought?.get(pc);
+      const known = this.#lookaheadCache?.get(pc);
       if (known?.isFound === look.isNegative && known.from <= at && at <= known.to) return known.to;
     }
     return at;
@@ -227,7 +227,7 @@ export class Backtracker {
       case Op.reach:
         return this.#registers[each.register] === at ? pc + 1 : FAILED;
       default:
-        return this.#repeatGroup(each, pc);
+        return this.#matchBackreference(each, pc);
     }
   }
 
@@ -277,8 +277,8 @@ export class Backtracker {
       }
       const point = subject.pointAt(at);
       const isTaken = run.set.has(point);
-      if (isTaken && point < ASCII && this.#takeAscii(run, guard, wanted)) continue;
-      this.#spend(point < ASCII ? 1 : run.set.cost);
+      if (isTaken && point < ASCII_END && this.#takeAscii(run, guard, wanted)) continue;
+      this.#spend(point < ASCII_END ? 1 : run.set.cost);
       if (!isTaken) break;
       if (guard !== undefined) return this.#open(guard, run.other);
       this.#take(1, at + subject.width);
@@ -347,8 +347,8 @@ export class Backtracker {
     if (next.op === Op.char) {
       const { ascii } = next.set;
       const stop = Math.max(bound, at - SCAN_BYTES);
-      while (at > stop && (bytes[at] as number) < ASCII && ascii[bytes[at] as number] === 0) {
-        at = (bytes[at - 1] as number) < ASCII ? at - 1 : this.#subject.before(at);
+      while (at > stop && (bytes[at] as number) < ASCII_END && ascii[bytes[at] as number] === 0) {
+        at = (bytes[at - 1] as number) < ASCII_END ? at - 1 : this.#subject.before(at);
       }
       this.#spendBytes(from - at);
     }
@@ -361,7 +361,7 @@ export class Backtracker {
   #open(opening: Instruction, pc: number): number {
     const at = this.#position;
     if (opening.look === "seek") {
-      const known = this.#sought?.get(pc);
+      const known = this.#lookaheadCache?.get(pc);
       const isKnown = known !== undefined && known.from <= at && at <= known.to;
       if (isKnown) return this.#after(pc, known.isFound);
     } else if (!this.#mayBegin(opening, at)) return this.#after(pc, false);
@@ -431,7 +431,7 @@ export class Backtracker {
     if (look === "seek" || this.#isGuard(pc)) this.#top = base;
     else this.#dropAlternatives(base);
     // One scan decides (?=.*x) for all positions up to the x, or up to the end of the line.
-    if (look === "seek") (this.#sought ??= new Map()).set(pc, { from, to: at, isFound });
+    if (look === "seek") (this.#lookaheadCache ??= new Map()).set(pc, { from, to: at, isFound });
     if (op === Op.look) this.#position = from;
     return this.#after(pc, isFound);
   }
@@ -468,7 +468,7 @@ export class Backtracker {
   }
 
   /** Matches a backreference. */
-  #repeatGroup({ other: group, ignoresCase }: Instruction, pc: number): number {
+  #matchBackreference({ other: group, ignoresCase }: Instruction, pc: number): number {
     const subject = this.#subject;
     const end = this.#registers[2 * group + 1] as number;
     if (end < 0) return FAILED;
@@ -484,7 +484,8 @@ export class Backtracker {
       const wanted = subject.pointAt(this.#repeated);
       this.#repeated += subject.width;
       const point = subject.pointAt(this.#position);
-      if (point !== wanted && !(ignoresCase && casesOf(wanted).includes(point))) return FAILED;
+      if (point !== wanted && !(ignoresCase && caseVariantsOf(wanted).includes(point)))
+        return FAILED;
     }
     return pc + 1;
   }

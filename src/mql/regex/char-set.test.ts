@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { casesOf, inRanges, unicodeProperty } from "./char-set.ts";
+import { caseVariantsOf, inRanges, unicodeProperty } from "./char-set.ts";
 
 test("inRanges() joins ranges that overlap or touch", () => {
   const has = inRanges([
@@ -12,10 +12,11 @@ test("inRanges() joins ranges that overlap or touch", () => {
   assert.deepEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9].filter(has), [1, 2, 3, 4, 5, 7, 8]);
 });
 
-test("casesOf() returns all case variants of a letter, given any of them", () => {
+test("caseVariantsOf() returns all case variants of a letter, given any of them", () => {
   for (const letters of ["kK\u212a", "sSſ", "σςΣ", "ßẞ", "iI", "ı", "İ", "𐐀𐐨", "𞤀𞤢", "1"]) {
     const points = Array.from(letters, (letter) => letter.codePointAt(0) as number);
-    for (const point of points) assert.deepEqual(new Set(casesOf(point)), new Set(points), letters);
+    for (const point of points)
+      assert.deepEqual(new Set(caseVariantsOf(point)), new Set(points), letters);
   }
 });
 

@@ -2,22 +2,22 @@
  * Implements sets of code points, which represent the literals and character classes of a pattern.
  */
 
-export type Range = readonly [first: number, last: number];
+export type CodePointRange = readonly [first: number, last: number];
 export type CharTest = (point: number) => boolean;
 
-export const ASCII = 0x80;
+export const ASCII_END = 0x80;
 export const LINE_FEED = 0x0a;
 const POINT_MAX = 0x10ffff;
 /** The highest code point that has case variants. */
 const CASED_MAX = 0x1e943;
 /** The size of each set's cache of results for non-ASCII code points. */
-const KNOWN = 256;
+const CACHE_SIZE = 256;
 
 export class CharSet {
   readonly #test: CharTest;
   #ascii: Uint8Array | undefined;
   /** The result cache. Each entry is twice the code point, plus 1 if the set contains it. */
-  #known: Int32Array | undefined;
+  #cache: Int32Array | undefined;
   /** The worst-case cost, in steps, of testing a non-ASCII code point. */
   readonly cost: number;
 
@@ -30,14 +30,14 @@ export class CharSet {
   get ascii(): Uint8Array {
     if (this.#ascii !== undefined) return this.#ascii;
     const table = new Uint8Array(256);
-    for (let point = 0; point < ASCII; point++) table[point] = Number(this.#test(point));
+    for (let point = 0; point < ASCII_END; point++) table[point] = Number(this.#test(point));
     return (this.#ascii = table);
   }
 
   has(point: number): boolean {
-    if (point < ASCII) return this.ascii[point] === 1;
-    const known = (this.#known ??= new Int32Array(KNOWN));
-    const at = point % KNOWN;
+    if (point < ASCII_END) return this.ascii[point] === 1;
+    const known = (this.#cache ??= new Int32Array(CACHE_SIZE));
+    const at = point % CACHE_SIZE;
     if ((known[at] as number) >> 1 !== point) known[at] = 2 * point + Number(this.#test(point));
     return ((known[at] as number) & 1) === 1;
   }
@@ -46,7 +46,7 @@ export class CharSet {
 export const anyChar = new CharSet(() => true);
 export const notLineFeed = new CharSet((point) => point !== LINE_FEED);
 
-export function inRanges(given: readonly Range[]): CharTest {
+export function inRanges(given: readonly CodePointRange[]): CharTest {
   const bounds: number[] = [];
   for (const [first, last] of given.toSorted((a, b) => a[0] - b[0])) {
     const end = bounds.at(-1) ?? -1;
@@ -150,8 +150,8 @@ const DOTLESS_I = 0x131;
 let caseGroups: ReadonlyMap<number, readonly number[]> | undefined;
 
 /** Returns all case variants of a code point, including itself. */
-export function casesOf(point: number): readonly number[] {
-  if (point >= ASCII) return (caseGroups ??= findCaseGroups()).get(point) ?? [point];
+export function caseVariantsOf(point: number): readonly number[] {
+  if (point >= ASCII_END) return (caseGroups ??= findCaseGroups()).get(point) ?? [point];
   const small = point | 0x20;
   if (small < 0x61 || small > 0x7a) return [point];
   const third = { k: [KELVIN], s: [LONG_S] }[String.fromCharCode(small)] ?? [];
@@ -178,6 +178,6 @@ function findCaseGroups(): ReadonlyMap<number, readonly number[]> {
   return groups;
 }
 
-export function inAnyCase(test: CharTest): CharTest {
-  return (point) => casesOf(point).some(test);
+export function ignoringCase(test: CharTest): CharTest {
+  return (point) => caseVariantsOf(point).some(test);
 }

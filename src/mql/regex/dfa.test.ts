@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { programOf, subjectOf } from "../../../test/support/patterns.ts";
-import { completed } from "../pauses.ts";
+import { runOrAbandon } from "../pauses.ts";
 import { Dfa } from "./dfa.ts";
 
 test("a long text costs no steps once the states are known", () => {
   const subject = subjectOf("word 12 wört ".repeat(10_000));
   const dfa = new Dfa(programOf(String.raw`(\w+\s?)+\d{3}$`, "automaton"));
-  assert.equal(completed(dfa.test(subject)), false);
+  assert.equal(runOrAbandon(dfa.test(subject)), false);
   assert.ok(subject.steps < 2000, `${subject.steps} steps`);
 });
 
@@ -15,7 +15,7 @@ test("the result is right when the states do not fit into the table", () => {
   const dfa = new Dfa(programOf("1[01]{11}x", "automaton"));
   const noise = Array.from({ length: 600 }, (_, at) => (at * 7).toString(2)).join("");
   const found = ["1", "0"].map((bit) => {
-    return completed(dfa.test(subjectOf(`${noise}${bit}${"0".repeat(11)}x`)));
+    return runOrAbandon(dfa.test(subjectOf(`${noise}${bit}${"0".repeat(11)}x`)));
   });
   assert.deepEqual(found, [true, false]);
 });
@@ -24,6 +24,6 @@ test("the result is right when the characters do not fit into the columns", () =
   const text = String.fromCodePoint(...Array.from({ length: 200 }, (_, at) => 0x4e00 + at));
   const dfa = new Dfa(programOf(text, "automaton"));
   const wrong = `${text.slice(0, -1)}${text.at(-2)}`;
-  const found = [text, wrong].map((each) => completed(dfa.test(subjectOf(each))));
+  const found = [text, wrong].map((each) => runOrAbandon(dfa.test(subjectOf(each))));
   assert.deepEqual(found, [true, false]);
 });

@@ -5,13 +5,13 @@
  * there are too many.
  */
 import { countWork } from "../../base/work-meter.ts";
-import type { Working } from "../steps.ts";
-import { ASCII, LINE_FEED } from "./char-set.ts";
+import type { Pausable } from "../steps.ts";
+import { ASCII_END, LINE_FEED } from "./char-set.ts";
 import type { CharSet } from "./char-set.ts";
 import { Op } from "./program.ts";
 import type { Instruction, Program } from "./program.ts";
-import { holds, Side, sideOf } from "./subject.ts";
-import type { Subject } from "./subject.ts";
+import { assertionHolds, NeighbourKind, neighbourKindOf } from "./subject.ts";
+import type { RegexSubject } from "./subject.ts";
 
 /**
  * The step limit of the automaton matchers for one subject. The DFA only approaches it if a
@@ -81,7 +81,7 @@ export class Dfa {
     this.#reset();
   }
 
-  *test(subject: Subject): Working<boolean> {
+  *test(subject: RegexSubject): Pausable<boolean> {
     const { bytes, start } = subject;
     const hasBreak = subject.end > start && bytes[subject.end - 1] === LINE_FEED;
     const end = hasBreak ? subject.end - 1 : subject.end;
@@ -105,7 +105,7 @@ export class Dfa {
    * Scans up to `end` and returns the resulting state. It stops early if the result is known or the
    * time slice is over.
    */
-  #scan(subject: Subject, begun: number, part: { from: number; end: number }): number {
+  #scan(subject: RegexSubject, begun: number, part: { from: number; end: number }): number {
     const { bytes } = subject;
     let table = this.#table;
     let state = begun;
@@ -115,7 +115,7 @@ export class Dfa {
     while (at < end) {
       let point = bytes[at] as number;
       let column = point;
-      if (point < ASCII) at++;
+      if (point < ASCII_END) at++;
       else {
         point = subject.pointAt(at);
         at += subject.width;
@@ -140,32 +140,37 @@ export class Dfa {
     return state;
   }
 
-  #next(subject: Subject, state: number, column: number): number {
+  #next(subject: RegexSubject, state: number, column: number): number {
     const known = this.#table[(state << ROW_BITS) | column] as number;
     return known === UNKNOWN ? this.#add(subject, state, { column, point: LINE_FEED }) : known;
   }
 
-  #columnOf(subject: Subject, point: number): number {
+  #columnOf(subject: RegexSubject, point: number): number {
     const columns = (this.#columns ??= new Int32Array(COLUMNS_KNOWN));
     const known = columns[point % COLUMNS_KNOWN] as number;
     if (known >> ROW_BITS === point) return known & 0xff;
     let name = "";
     for (const [at, set] of this.#sets.entries()) {
       if (set.has(point)) name += `${at},`;
-      spend(subject, 4 * set.cost);
+      countAutomatonSteps(subject, 4 * set.cost);
     }
-    const column = this.#classes.get(name) ?? Math.min(ASCII + this.#classes.size, NO_COLUMN);
+    const column = this.#classes.get(name) ?? Math.min(ASCII_END + this.#classes.size, NO_COLUMN);
     if (column !== NO_COLUMN) this.#classes.set(name, column);
     columns[point % COLUMNS_KNOWN] = (point << ROW_BITS) | column;
     return column;
   }
 
   /** Computes a transition and caches it. */
-  #add(subject: Subject, from: number, input: { column: number; point: number }): number {
+  #add(subject: RegexSubject, from: number, input: { column: number; point: number }): number {
     const { column, point } = input;
     const { code, word, isAnchored } = this.#program;
-    const side = sideOf(point, word);
-    const after = column === END ? Side.edge : column === LAST_LINE_FEED ? Side.lastLineFeed : side;
+    const side = neighbourKindOf(point, word);
+    const after =
+      column === END
+        ? NeighbourKind.edge
+        : column === LAST_LINE_FEED
+          ? NeighbourKind.lastLineFeed
+          : side;
     const reached = this.#reach(subject, this.#states[from - START] as State, after);
     const waiting = isAnchored ? [] : [0];
     for (const pc of column === END ? [] : (reached ?? [])) {
@@ -184,7 +189,7 @@ export class Dfa {
    * Follows empty transitions and returns the instructions that consume the next character, or
    * undefined if the pattern has matched.
    */
-  #reach(subject: Subject, { waiting, before }: State, after: number): number[] | undefined {
+  #reach(subject: RegexSubject, { waiting, before }: State, after: number): number[] | undefined {
     const { code } = this.#program;
     const visited = this.#visited;
     if (this.#visit === 2 ** 30) visited.fill((this.#visit = 0));
@@ -201,9 +206,9 @@ export class Dfa {
       if (op === Op.char) reached.push(pc);
       else if (op === Op.split) open.push(other, target);
       else if (op === Op.jump) open.push(target);
-      else if (op !== Op.assert || holds(assertion, before, after)) open.push(pc + 1);
+      else if (op !== Op.assert || assertionHolds(assertion, before, after)) open.push(pc + 1);
     }
-    spend(subject, steps);
+    countAutomatonSteps(subject, steps);
     return reached;
   }
 
@@ -227,13 +232,18 @@ export class Dfa {
     this.#states = [];
     this.#numbers.clear();
     this.#members = 0;
-    for (const before of [Side.edge, Side.lineFeed, Side.word, Side.other]) {
+    for (const before of [
+      NeighbourKind.edge,
+      NeighbourKind.lineFeed,
+      NeighbourKind.word,
+      NeighbourKind.other,
+    ]) {
       this.#numberOf({ waiting: [0], before });
     }
   }
 }
 
-export function spend(subject: Subject, steps: number): void {
+export function countAutomatonSteps(subject: RegexSubject, steps: number): void {
   subject.steps += steps;
   if (subject.steps > AUTOMATON_STEPS_MAX) throw subject.exceeded(`${AUTOMATON_STEPS_MAX} steps`);
 }

@@ -10,7 +10,7 @@ import {
   subjectOf,
 } from "../../../test/support/patterns.ts";
 import { rounds } from "../../../test/support/torture.ts";
-import { completed } from "../pauses.ts";
+import { runOrAbandon } from "../pauses.ts";
 import { Backtracker } from "./backtracker.ts";
 import { findLinearly } from "./find-linearly.ts";
 
@@ -19,8 +19,8 @@ test("findLinearly() finds the match and the groups that backtracking finds", ()
     fc.pre(!isExplosive(pattern, text));
     const count = 2 * (pattern.match(/\((?!\?)/g)?.length ?? 0) + 2;
     const backtracker = new Backtracker(programOf(pattern, "backtracking"), subjectOf(text));
-    const wanted = completed(backtracker.find(0));
-    const found = completed(findLinearly(programOf(pattern, "automaton"), subjectOf(text), 0));
+    const wanted = runOrAbandon(backtracker.find(0));
+    const found = runOrAbandon(findLinearly(programOf(pattern, "automaton"), subjectOf(text), 0));
     assert.deepEqual(found?.slice(0, count), wanted?.slice(0, count));
   });
   fc.assert(property, { numRuns: rounds(500, 100_000) });

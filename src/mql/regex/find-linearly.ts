@@ -3,11 +3,11 @@
  * advance together, in the order in which backtracking would try them (Pike's algorithm). It is
  * slower than backtracking for most patterns, but never exponential.
  */
-import type { Working } from "../steps.ts";
-import { spend } from "./dfa.ts";
+import type { Pausable } from "../steps.ts";
+import { countAutomatonSteps } from "./dfa.ts";
 import { Op } from "./program.ts";
 import type { Instruction, Program } from "./program.ts";
-import type { Subject } from "./subject.ts";
+import type { RegexSubject } from "./subject.ts";
 
 interface Thread {
   readonly pc: number;
@@ -17,13 +17,13 @@ interface Thread {
 /** Returns the registers of the first match at or after `from`. */
 export function* findLinearly(
   program: Program,
-  subject: Subject,
+  subject: RegexSubject,
   from: number,
-): Working<readonly number[] | undefined> {
+): Pausable<readonly number[] | undefined> {
   const { code, isAnchored, registerCount } = program;
   const empty = Array<number>(registerCount).fill(-1);
   const visitedAt = new Int32Array(code.length).fill(-1);
-  spend(subject, code.length >> 4);
+  countAutomatonSteps(subject, code.length >> 4);
   let best: readonly number[] | undefined;
   let threads: Thread[] = [];
   for (let at = from; ; at = subject.after(at)) {
@@ -36,7 +36,7 @@ export function* findLinearly(
     for (let thread = open.pop(); thread !== undefined; thread = open.pop()) {
       const { pc, registers } = thread;
       const each = code[pc] as Instruction;
-      spend(subject, 1 + (registerCount >> 4));
+      countAutomatonSteps(subject, 1 + (registerCount >> 4));
       // Threads must not be merged at a progress instruction, because they may differ in whether
       // the loop has advanced.
       if (visitedAt[pc] === at && each.op !== Op.progress) continue;

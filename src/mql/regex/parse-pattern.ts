@@ -1,8 +1,15 @@
 /** Parses the syntax of PCRE2, except recursion, conditions, branch resets and verbs. */
-import { anyChar, casesOf, CharSet, classEscape, inRanges, notLineFeed } from "./char-set.ts";
+import {
+  anyChar,
+  caseVariantsOf,
+  CharSet,
+  classEscape,
+  inRanges,
+  notLineFeed,
+} from "./char-set.ts";
 import type { CharTest } from "./char-set.ts";
 import { PatternReader } from "./pattern-reader.ts";
-import { invalidPattern, someNode } from "./syntax.ts";
+import { invalidPatternError, someNode } from "./syntax.ts";
 import type { Assertion, ParsedPattern, PatternNode } from "./syntax.ts";
 
 const DEPTH_MAX = 500;
@@ -45,7 +52,7 @@ class PatternParser {
     const reader = this.#reader;
     reader.isUnicode = reader.match(/(?:\(\*(?:UCP|UTF8?)\))*/y)?.[0].includes("UCP") === true;
     const root = this.#choice();
-    if (!reader.isAtEnd) throw invalidPattern("unmatched closing parenthesis");
+    if (!reader.isAtEnd) throw invalidPatternError("unmatched closing parenthesis");
     const names = this.#names;
     const groupCount = this.#groupCount;
     const isDangling = (node: PatternNode): boolean => {
@@ -53,7 +60,8 @@ class PatternParser {
       const { group } = node;
       return typeof group === "string" ? !names.has(group) : group < 1 || group > groupCount;
     };
-    if (someNode(root, isDangling)) throw invalidPattern("reference to non-existent subpattern");
+    if (someNode(root, isDangling))
+      throw invalidPatternError("reference to non-existent subpattern");
     const hasReferences = someNode(root, ({ kind }) => kind === "reference");
     const word = reader.isUnicode ? unicodeWord : asciiWord;
     return { root, groupCount, names, hasReferences, word };
@@ -98,9 +106,9 @@ class PatternParser {
     const min = Number(low);
     const max = comma === undefined ? min : high === "" ? Infinity : Number(high);
     if (Math.max(min, Number(high ?? 0)) > REPEAT_MAX) {
-      throw invalidPattern("number too big in {} quantifier");
+      throw invalidPatternError("number too big in {} quantifier");
     }
-    if (max < min) throw invalidPattern("numbers out of order in {} quantifier");
+    if (max < min) throw invalidPatternError("numbers out of order in {} quantifier");
     return [min, max];
   }
 
@@ -121,7 +129,7 @@ class PatternParser {
     const reader = this.#reader;
     if (reader.isQuoted) return this.#literal(reader.point());
     if (this.#bounds() !== undefined) {
-      throw invalidPattern("quantifier does not follow a repeatable item");
+      throw invalidPatternError("quantifier does not follow a repeatable item");
     }
     if (reader.take("(")) return this.#group();
     if (reader.take("\\")) return this.#escape();
@@ -137,7 +145,7 @@ class PatternParser {
     const key = 2 * point + Number(this.#has("i"));
     const known = this.#literals.get(key);
     if (known !== undefined) return known;
-    const points = this.#has("i") ? casesOf(point) : [point];
+    const points = this.#has("i") ? caseVariantsOf(point) : [point];
     const set = new CharSet(inRanges(points.map((each) => [each, each])));
     // High code points are not used for literal searches, because U+FFFD also matches invalid
     // bytes.
@@ -186,7 +194,7 @@ class PatternParser {
       const number = Number(numbered[1] ?? numbered[2]);
       return number < 0 ? this.#groupCount + 1 + number : number;
     }
-    if (reader.match(/g[<']/y)) throw invalidPattern("recursion is not supported");
+    if (reader.match(/g[<']/y)) throw invalidPatternError("recursion is not supported");
     const named = reader.match(/k<(\w+)>|k'(\w+)'|[gk]\{(\w+)\}/y);
     return named && (named[1] ?? named[2] ?? named[3]);
   }
@@ -198,7 +206,7 @@ class PatternParser {
     if (sign !== undefined) {
       const body = this.#body();
       if (someNode(body, ({ kind }) => kind === "keep")) {
-        throw invalidPattern(String.raw`\K is not allowed in lookarounds`);
+        throw invalidPatternError(String.raw`\K is not allowed in lookarounds`);
       }
       return { kind: "look", body, isBehind: behind === "<", isNegative: sign === "!" };
     }
@@ -208,7 +216,7 @@ class PatternParser {
     const named = reader.match(/\?P?<(\w+)>|\?'(\w+)'/y);
     if (named !== undefined) return this.#capturing(named[1] ?? named[2]);
     const other = reader.match(/\?(?:[R&(|C]|P>|[+-]?\d)|\*[A-Za-z:]/y)?.[0];
-    if (other !== undefined) throw invalidPattern(`(${other} is not supported`);
+    if (other !== undefined) throw invalidPatternError(`(${other} is not supported`);
     if (reader.take("?")) return this.#withOptions();
     return this.#has("n") ? this.#body() : this.#capturing(undefined);
   }
@@ -217,8 +225,8 @@ class PatternParser {
     const reader = this.#reader;
     const found = reader.match(/(\^?)([imnsxU]*)(?:-([imnsxU]*))?([:)])/y);
     if (found === undefined) {
-      if (reader.take("#")) throw invalidPattern("missing ) after (?# comment");
-      throw invalidPattern("unrecognized character after (? or (?-");
+      if (reader.take("#")) throw invalidPatternError("missing ) after (?# comment");
+      throw invalidPatternError("unrecognized character after (? or (?-");
     }
     const [, reset, on = "", off = "", end] = found;
     const removed = reset === "^" ? "imnsx" : "";
@@ -232,7 +240,8 @@ class PatternParser {
   #capturing(name: string | undefined): PatternNode {
     const group = ++this.#groupCount;
     if (name !== undefined) {
-      if (this.#names.has(name)) throw invalidPattern("two named subpatterns have the same name");
+      if (this.#names.has(name))
+        throw invalidPatternError("two named subpatterns have the same name");
       this.#names.set(name, group);
     }
     return { kind: "group", group, body: this.#body() };
@@ -240,11 +249,11 @@ class PatternParser {
 
   /** Parses the body of a group, including the closing ")". */
   #body(flags = this.#flags): PatternNode {
-    if (++this.#depth > DEPTH_MAX) throw invalidPattern("parentheses are too deeply nested");
+    if (++this.#depth > DEPTH_MAX) throw invalidPatternError("parentheses are too deeply nested");
     const outer = this.#flags;
     this.#flags = flags;
     const body = this.#choice();
-    if (!this.#reader.take(")")) throw invalidPattern("missing closing parenthesis");
+    if (!this.#reader.take(")")) throw invalidPatternError("missing closing parenthesis");
     this.#flags = outer;
     this.#depth--;
     return body;

@@ -2,13 +2,13 @@
 import {
   CharSet,
   classEscape,
-  inAnyCase,
+  ignoringCase,
   inRanges,
   posixClasses,
   unicodeProperty,
 } from "./char-set.ts";
-import type { CharTest, Range } from "./char-set.ts";
-import { invalidPattern } from "./syntax.ts";
+import type { CharTest, CodePointRange } from "./char-set.ts";
+import { invalidPatternError } from "./syntax.ts";
 
 const controls: Readonly<Record<string, number>> = { a: 7, e: 27, f: 12, n: 10, r: 13, t: 9 };
 const BACKSPACE = 8;
@@ -63,7 +63,7 @@ export class PatternReader {
    * Parses an escape after its backslash. Returns a code point, or the test for a class such as \d.
    */
   escape(ignoresCase: boolean): number | CharTest {
-    if (this.isAtEnd) throw invalidPattern("\\ at end of pattern");
+    if (this.isAtEnd) throw invalidPatternError("\\ at end of pattern");
     const code = this.#code();
     if (code !== undefined) return code;
     const point = this.point();
@@ -75,16 +75,16 @@ export class PatternReader {
     const control = controls[letter];
     if (control !== undefined) return control;
     if ("FLlUuN".includes(letter)) {
-      throw invalidPattern(String.raw`PCRE2 does not support \F, \L, \l, \N{name}, \U, or \u`);
+      throw invalidPatternError(String.raw`PCRE2 does not support \F, \L, \l, \N{name}, \U, or \u`);
     }
-    if ("CX".includes(letter)) throw invalidPattern(`\\${letter} is not supported`);
-    throw invalidPattern(`unrecognized character follows \\: ${letter}`);
+    if ("CX".includes(letter)) throw invalidPatternError(`\\${letter} is not supported`);
+    throw invalidPatternError(`unrecognized character follows \\: ${letter}`);
   }
 
   /** Parses a character class after its opening "[". */
   bracketClass(ignoresCase: boolean): CharSet {
     const isNegated = this.take("^");
-    const ranges: Range[] = [];
+    const ranges: CodePointRange[] = [];
     const tests = new Set<CharTest>();
     for (let isFirst = true; ; isFirst = false) {
       this.skipQuotes();
@@ -95,20 +95,20 @@ export class PatternReader {
       else if (this.isQuoted || !this.match(/-(?!\])/y)) ranges.push([first, first]);
       else ranges.push([first, this.#rangeEnd(first)]);
     }
-    const all = [ignoresCase ? inAnyCase(inRanges(ranges)) : inRanges(ranges), ...tests];
+    const all = [ignoresCase ? ignoringCase(inRanges(ranges)) : inRanges(ranges), ...tests];
     return new CharSet((point) => all.some((test) => test(point)) !== isNegated, all.length);
   }
 
   #rangeEnd(first: number): number {
     this.skipQuotes();
     const last = this.#member(false);
-    if (typeof last !== "number") throw invalidPattern("invalid range in character class");
-    if (last < first) throw invalidPattern("range out of order in character class");
+    if (typeof last !== "number") throw invalidPatternError("invalid range in character class");
+    if (last < first) throw invalidPatternError("range out of order in character class");
     return last;
   }
 
   #member(ignoresCase: boolean): number | CharTest {
-    if (this.isAtEnd) throw invalidPattern("missing terminating ] for character class");
+    if (this.isAtEnd) throw invalidPatternError("missing terminating ] for character class");
     if (this.isQuoted) return this.point();
     if (this.take("\\b")) return BACKSPACE;
     if (this.take("\\")) return this.escape(ignoresCase);
@@ -116,7 +116,7 @@ export class PatternReader {
     if (name === undefined) return this.point();
     const isCased = name === "lower" || name === "upper";
     const test = posixClasses.get(ignoresCase && isCased ? "alpha" : name);
-    if (test === undefined) throw invalidPattern(`unknown POSIX class name: ${name}`);
+    if (test === undefined) throw invalidPatternError(`unknown POSIX class name: ${name}`);
     return negation === "" ? test : (point) => !test(point);
   }
 
@@ -130,15 +130,15 @@ export class PatternReader {
     if (digits === undefined) return undefined;
     const code = Number.parseInt(`0${digits[1] ?? digits[2]}`, hex ? 16 : 8);
     if (code <= 0x10ffff) return code;
-    throw invalidPattern(String.raw`character code point value in \x{} or \o{} is too large`);
+    throw invalidPatternError(String.raw`character code point value in \x{} or \o{} is too large`);
   }
 
   #property(ignoresCase: boolean): CharTest {
     const [, negation, long, short] = this.match(/\{(\^?)([^}]{0,90})\}|([a-zA-Z])/y) ?? [];
     const name = long ?? short;
-    if (name === undefined) throw invalidPattern(String.raw`malformed \P or \p sequence`);
+    if (name === undefined) throw invalidPatternError(String.raw`malformed \P or \p sequence`);
     const test = unicodeProperty(ignoresCase && /^L[lut]$/.test(name) ? "L&" : name);
-    if (test === undefined) throw invalidPattern(`unknown property after \\P or \\p: ${name}`);
+    if (test === undefined) throw invalidPatternError(`unknown property after \\P or \\p: ${name}`);
     return negation === "^" ? (point) => !test(point) : test;
   }
 }

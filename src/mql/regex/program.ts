@@ -6,13 +6,20 @@
  * A program for an automaton uses only the opcodes up to `accept`. The body of a lookaround or an
  * atomic group follows its instruction, and ends with its own `accept`.
  */
-import { firstBytes, guardedChar, isAnchored, isPure, leadingRun, lengthsOf } from "./analyze.ts";
+import {
+  firstBytes,
+  guardedChar,
+  isAnchored,
+  isCaptureFree,
+  leadingRun,
+  matchLengthRange,
+} from "./analyze.ts";
 import { anyChar } from "./char-set.ts";
 import type { CharSet } from "./char-set.ts";
 import type {
   Assertion,
-  Greed,
-  LookNode,
+  Greediness,
+  LookaroundNode,
   ParsedPattern,
   PatternNode,
   RepeatNode,
@@ -66,7 +73,7 @@ export class Instruction {
   assertion: Assertion = "textStart";
   min = 0;
   max = 0;
-  greed: Greed = "greedy";
+  greed: Greediness = "greedy";
   /**
    * The kind of lookaround. "seek" is (?=.*x): the body x is tried after any number of characters
    * of `set`.
@@ -118,7 +125,7 @@ class Compiler {
   /** The number of nodes compiled, including nodes that emit no instruction, as in (?:){9999}. */
   #nodes = 0;
   /** Caches the analysis of each lookaround for its unrolled copies. */
-  readonly #looks = new Map<LookNode, readonly [Partial<Instruction>, PatternNode]>();
+  readonly #looks = new Map<LookaroundNode, readonly [Partial<Instruction>, PatternNode]>();
 
   constructor(pattern: ParsedPattern, isAutomaton: boolean) {
     this.#pattern = pattern;
@@ -198,7 +205,7 @@ class Compiler {
     const entry = this.code.length;
     if (min === 0) this.emit(Op.split);
     const start = this.code.length;
-    const mayBeEmpty = lengthsOf(body)[0] === 0;
+    const mayBeEmpty = matchLengthRange(body)[0] === 0;
     const register = mayBeEmpty ? this.registerCount++ : 0;
     if (mayBeEmpty) this.emit(Op.save, { register });
     this.node(body);
@@ -213,13 +220,13 @@ class Compiler {
   }
 
   /** Makes the split at `at` choose between the body and what is emitted next. */
-  #branch(at: number, body: number, greed: Greed): void {
+  #branch(at: number, body: number, greed: Greediness): void {
     const split = this.code[at] as Instruction;
     const end = this.code.length;
     [split.target, split.other] = greed === "lazy" ? [end, body] : [body, end];
   }
 
-  #look(node: LookNode): void {
+  #look(node: LookaroundNode): void {
     const known = this.#looks.get(node) ?? describeLook(node);
     this.#looks.set(node, known);
     const look = this.emit(Op.look, known[0]);
@@ -238,16 +245,16 @@ class Compiler {
 /**
  * Returns the instruction fields for a lookaround, and the body to compile after the instruction.
  */
-function describeLook(node: LookNode): readonly [Partial<Instruction>, PatternNode] {
+function describeLook(node: LookaroundNode): readonly [Partial<Instruction>, PatternNode] {
   const { body, isBehind, isNegative } = node;
   if (isBehind) {
-    const [min, max] = lengthsOf(body);
+    const [min, max] = matchLengthRange(body);
     return [{ look: "behind", isNegative, min, max }, body];
   }
   const [run, ...parts] = body.kind === "sequence" ? body.parts : [];
   const isOptional = run?.kind === "repeat" && run.min === 0 && run.greed !== "possessive";
   const set = isOptional && leadingRun(run);
-  if (!set || !isPure(body)) return [{ isNegative, first: firstBytes(body) }, body];
+  if (!set || !isCaptureFree(body)) return [{ isNegative, first: firstBytes(body) }, body];
   const rest = { kind: "sequence", parts } as const;
   return [{ look: "seek", isNegative, set, first: firstBytes(rest) }, rest];
 }

@@ -4,7 +4,7 @@
  */
 import { countWork } from "../../base/work-meter.ts";
 import { mqlError } from "../mql-error.ts";
-import { ASCII, LINE_FEED } from "./char-set.ts";
+import { ASCII_END, LINE_FEED } from "./char-set.ts";
 import type { CharSet } from "./char-set.ts";
 import type { Assertion } from "./syntax.ts";
 
@@ -14,31 +14,37 @@ const SLICE_STEPS = 32_768;
 const STEPS_PER_WORK = 4;
 
 /** The kinds of neighbour that a position can have, as needed by assertions such as ^ and \b. */
-export const Side = { edge: 0, lineFeed: 1, word: 2, other: 3, lastLineFeed: 4 } as const;
+export const NeighbourKind = { edge: 0, lineFeed: 1, word: 2, other: 3, lastLineFeed: 4 } as const;
 
-export function sideOf(point: number, word: CharSet): number {
-  if (point === LINE_FEED) return Side.lineFeed;
-  return word.has(point) ? Side.word : Side.other;
+export function neighbourKindOf(point: number, word: CharSet): number {
+  if (point === LINE_FEED) return NeighbourKind.lineFeed;
+  return word.has(point) ? NeighbourKind.word : NeighbourKind.other;
 }
 
-export function holds(assertion: Assertion, before: number, after: number): boolean {
+export function assertionHolds(assertion: Assertion, before: number, after: number): boolean {
   switch (assertion) {
     case "textStart":
-      return before === Side.edge;
+      return before === NeighbourKind.edge;
     case "lineStart":
-      return before === Side.edge || (before === Side.lineFeed && after !== Side.edge);
+      return (
+        before === NeighbourKind.edge ||
+        (before === NeighbourKind.lineFeed && after !== NeighbourKind.edge)
+      );
     case "textEnd":
-      return after === Side.edge;
+      return after === NeighbourKind.edge;
     case "lastLineEnd":
-      return after === Side.edge || after === Side.lastLineFeed;
+      return after === NeighbourKind.edge || after === NeighbourKind.lastLineFeed;
     case "lineEnd":
-      return after !== Side.word && after !== Side.other;
+      return after !== NeighbourKind.word && after !== NeighbourKind.other;
     default:
-      return ((before === Side.word) !== (after === Side.word)) === (assertion === "boundary");
+      return (
+        ((before === NeighbourKind.word) !== (after === NeighbourKind.word)) ===
+        (assertion === "boundary")
+      );
   }
 }
 
-export class Subject {
+export class RegexSubject {
   readonly bytes: Buffer;
   readonly start: number;
   readonly end: number;
@@ -65,7 +71,7 @@ export class Subject {
     const { bytes } = this;
     const lead = bytes[at] as number;
     this.width = 1;
-    if (lead < ASCII) return lead;
+    if (lead < ASCII_END) return lead;
     const width = lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
     if (lead < 0xc2 || lead > 0xf4 || at + width > this.end) return REPLACEMENT;
     let point = lead & (0xff >> (width + 1));
@@ -74,7 +80,7 @@ export class Subject {
       if (byte >> 6 !== 2) return REPLACEMENT;
       point = (point << 6) | (byte & 0x3f);
     }
-    if (point < ASCII) return REPLACEMENT;
+    if (point < ASCII_END) return REPLACEMENT;
     this.width = width;
     return point;
   }
@@ -93,10 +99,11 @@ export class Subject {
   }
 
   holds(assertion: Assertion, at: number, word: CharSet): boolean {
-    const before = at === this.start ? Side.edge : sideOf(this.pointAt(this.before(at)), word);
-    const after = at === this.end ? Side.edge : sideOf(this.pointAt(at), word);
-    const isLast = after === Side.lineFeed && at === this.end - 1;
-    return holds(assertion, before, isLast ? Side.lastLineFeed : after);
+    const before =
+      at === this.start ? NeighbourKind.edge : neighbourKindOf(this.pointAt(this.before(at)), word);
+    const after = at === this.end ? NeighbourKind.edge : neighbourKindOf(this.pointAt(at), word);
+    const isLast = after === NeighbourKind.lineFeed && at === this.end - 1;
+    return assertionHolds(assertion, before, isLast ? NeighbourKind.lastLineFeed : after);
   }
 
   /** The error for a search that has used up `limit`, such as "100 steps". */

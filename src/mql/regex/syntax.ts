@@ -12,9 +12,9 @@ export type Assertion =
   | "boundary"
   | "notBoundary";
 
-export type Greed = "greedy" | "lazy" | "possessive";
+export type Greediness = "greedy" | "lazy" | "possessive";
 
-export interface LookNode {
+export interface LookaroundNode {
   readonly kind: "look";
   readonly body: PatternNode;
   readonly isBehind: boolean;
@@ -26,7 +26,7 @@ export interface RepeatNode {
   readonly body: PatternNode;
   readonly min: number;
   readonly max: number;
-  readonly greed: Greed;
+  readonly greed: Greediness;
 }
 
 export interface ReferenceNode {
@@ -50,7 +50,7 @@ export type PatternNode =
   | { readonly kind: "assert"; readonly assertion: Assertion }
   /** \K: the match is reported from here. */
   | { readonly kind: "keep" }
-  | LookNode
+  | LookaroundNode
   | RepeatNode
   | ReferenceNode;
 
@@ -63,7 +63,7 @@ export interface ParsedPattern {
   readonly word: CharSet;
 }
 
-export function invalidPattern(reason: string): Error {
+export function invalidPatternError(reason: string): Error {
   return mqlError(51091, `Regular expression is invalid: ${reason}`, {
     details: { operator: "$regex" },
   });

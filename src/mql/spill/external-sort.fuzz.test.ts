@@ -7,7 +7,7 @@ import { tinyMemory } from "../../../test/support/tiny-memory.ts";
 import { printExtendedValue } from "../../bson/extended-json.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { makeCollation } from "../make-collation.ts";
-import type { SharedMemory } from "../query-context.ts";
+import type { SharedMemoryBudget } from "../query-context.ts";
 
 const values = fc.oneof(
   fc.integer({ min: 0, max: 20 }),
@@ -62,7 +62,7 @@ test("stages give the same results on disk as in memory, and leave nothing behin
   fc.assert(
     fc.property(rows, pipelines, settings, (all, stages, [collation, bytes]) => {
       const documents = all.map((row, _id) => encoded({ _id, ...row }));
-      const resultsWith = (memory: SharedMemory | undefined) => {
+      const resultsWith = (memory: SharedMemoryBudget | undefined) => {
         const run = { sources: { find: () => [] }, context: { ...testContext, collation, memory } };
         const results = runPipeline(bson(stages) as BsonArray, documents, run);
         return results.map((each) => printExtendedValue(each, { isCanonical: true }));

@@ -6,18 +6,18 @@
  */
 import { Heap } from "../../base/heap.ts";
 import { countWork } from "../../base/work-meter.ts";
-import { bytesIfSmall, encodeInSteps } from "../large-values.ts";
+import { encodeIfSmall, encodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { isTurnDue } from "../pauses.ts";
-import { bytesOfDocument, spillingOf, stageBytesMax } from "../pipeline/held-bytes.ts";
-import { isTurnAfter } from "../pipeline/stage.ts";
-import type { SharedMemory } from "../query-context.ts";
-import { SharedPart } from "../shared-part.ts";
+import { shouldPause } from "../pauses.ts";
+import { estimateDocumentMemory, spillSettingsOf, stageBytesMax } from "../pipeline/held-bytes.ts";
+import { shouldPauseAfter } from "../pipeline/stage.ts";
+import type { SharedMemoryBudget } from "../query-context.ts";
+import { MemoryReservation } from "../shared-part.ts";
 import { sortedInSteps } from "../sorted-runs.ts";
-import type { Steps, Working } from "../steps.ts";
+import type { Steps, Pausable } from "../steps.ts";
 import type { KeyOrder } from "./key-order.ts";
 import { RunReader, RunStore, RunWriter } from "./run-store.ts";
-import type { Run } from "./run-store.ts";
+import type { StoredRun } from "./run-store.ts";
 
 /**
  * The limits of a run. Runs are short, so that their objects die young and are cheap to
@@ -30,7 +30,7 @@ const ENTRY_BYTES = 48;
 /** The cost, in work units, of the comparisons for one entry of a run. */
 const ENTRY_WORK = 12;
 
-export interface Entry<K> {
+export interface SortEntry<K> {
   readonly key: K;
   readonly document: MqlDocument;
 }
@@ -45,27 +45,27 @@ interface Head<K> {
 export class ExternalSort<K> {
   readonly #stage: string;
   readonly #order: KeyOrder<K>;
-  readonly #memory: SharedMemory | undefined;
+  readonly #memory: SharedMemoryBudget | undefined;
   /** The memory reservation for the buffered entries, and later for the blocks being merged. */
-  readonly #part: SharedPart;
+  readonly #part: MemoryReservation;
   readonly #budget: number;
   /**
    * The stores of the runs. During a merge pass, a second store receives the merged runs of the
    * first.
    */
   #stores: RunStore[] = [];
-  #runs: Run[] = [];
-  #open: Entry<K>[] = [];
+  #runs: StoredRun[] = [];
+  #open: SortEntry<K>[] = [];
   #openBytes = 0;
   #count = 0;
 
   /** The caller must call close() when done. `stage` names the stage in error messages. */
-  constructor(stage: string, order: KeyOrder<K>, memory: SharedMemory | undefined) {
+  constructor(stage: string, order: KeyOrder<K>, memory: SharedMemoryBudget | undefined) {
     this.#stage = stage;
     this.#order = order;
     this.#memory = memory;
-    this.#part = new SharedPart(memory);
-    this.#budget = (spillingOf(memory)?.afterBytes ?? stageBytesMax(memory)) / 2;
+    this.#part = new MemoryReservation(memory);
+    this.#budget = (spillSettingsOf(memory)?.afterBytes ?? stageBytesMax(memory)) / 2;
   }
 
   get count(): number {
@@ -76,29 +76,29 @@ export class ExternalSort<K> {
   add(key: K, document: MqlDocument): boolean {
     this.#count++;
     this.#open.push({ key, document });
-    this.#openBytes += ENTRY_BYTES + this.#order.bytesOf(key) + bytesOfDocument(document);
+    this.#openBytes += ENTRY_BYTES + this.#order.bytesOf(key) + estimateDocumentMemory(document);
     this.#part.set(this.#openBytes);
     const bytesMax = Math.min(RUN_BYTES_MAX, this.#budget);
     return this.#open.length === RUN_ENTRIES || this.#openBytes > bytesMax;
   }
 
   /** Sorts the buffered entries and writes them as a run. */
-  *flush(): Working<void> {
+  *flush(): Pausable<void> {
     const store = (this.#stores[0] ??= new RunStore(this.#stage, this.#memory));
     const writer = new RunWriter(store);
     for (const { key, document } of yield* this.#takeOpen()) {
-      if (isTurnDue()) yield undefined;
-      const bytes = bytesIfSmall(document) ?? (yield* encodeInSteps(document));
+      if (shouldPause()) yield undefined;
+      const bytes = encodeIfSmall(document) ?? (yield* encodeInSteps(document));
       const large = this.#order.encodeLarge?.(key);
       writer.add(large ? yield* large : this.#order.encode(key), bytes);
       countWork(ENTRY_WORK);
     }
     this.#runs.push(writer.finish());
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
     this.#openBytes = 0;
   }
 
-  #takeOpen(): Working<readonly Entry<K>[]> {
+  #takeOpen(): Pausable<readonly SortEntry<K>[]> {
     const { compare } = this.#order;
     const open = this.#open;
     this.#open = [];
@@ -106,11 +106,11 @@ export class ExternalSort<K> {
   }
 
   /** Yields all entries in order. Call it after the last add(). */
-  *sorted(): Steps<Entry<K>> {
+  *sorted(): Steps<SortEntry<K>> {
     if (this.#runs.length === 0) {
       for (const entry of yield* this.#takeOpen()) {
         yield entry;
-        if (isTurnAfter(entry.document)) yield undefined;
+        if (shouldPauseAfter(entry.document)) yield undefined;
       }
       return;
     }
@@ -126,19 +126,19 @@ export class ExternalSort<K> {
   #mergeEnd(from: number): number {
     const runs = this.#runs;
     // Without a disk all blocks are in memory anyway.
-    if (spillingOf(this.#memory) === undefined) return runs.length;
+    if (spillSettingsOf(this.#memory) === undefined) return runs.length;
     let bytes = 0;
     for (let at = from; at < runs.length; at++) {
-      bytes += (runs[at] as Run).readerBytes;
+      bytes += (runs[at] as StoredRun).readerBytes;
       if (bytes > this.#budget && at - from >= 2) return at;
     }
     return runs.length;
   }
 
-  *#pass(): Working<void> {
+  *#pass(): Pausable<void> {
     const store = new RunStore(this.#stage, this.#memory);
     this.#stores.push(store);
-    const longer: Run[] = [];
+    const longer: StoredRun[] = [];
     for (let from = 0; from < this.#runs.length;) {
       const end = this.#mergeEnd(from);
       const writer = new RunWriter(store);
@@ -155,7 +155,7 @@ export class ExternalSort<K> {
     this.#runs = longer;
   }
 
-  *#merged(runs: readonly Run[]): Steps<Entry<K>> {
+  *#merged(runs: readonly StoredRun[]): Steps<SortEntry<K>> {
     const { compare, decode, decodeLarge } = this.#order;
     const heads = new Heap<Head<K>>((a, b) => (compare(a.key, b.key) || a.place - b.place) < 0);
     let bytes = 0;
@@ -166,7 +166,7 @@ export class ExternalSort<K> {
         heads.push({ reader, place, key: large ? yield* large : decode(reader.key) });
       }
       this.#part.set((bytes += run.readerBytes));
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
     }
     for (let head = heads.peek(); head !== undefined; head = heads.peek()) {
       const { reader, key } = head;
@@ -177,7 +177,7 @@ export class ExternalSort<K> {
         head.key = large ? yield* large : decode(reader.key);
         heads.replace(head);
       } else heads.pop();
-      if (isTurnAfter(document)) yield undefined;
+      if (shouldPauseAfter(document)) yield undefined;
     }
   }
 

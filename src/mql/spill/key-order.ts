@@ -2,10 +2,10 @@
 import { readArray } from "../../bson/read.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { buildBsonDocument } from "../../bson/write.ts";
-import { encodeInSteps, isLargeValue, LARGE_BYTES, valuesInSteps } from "../large-values.ts";
+import { encodeInSteps, isLargeValue, LARGE_VALUE_BYTES, decodeInSteps } from "../large-values.ts";
 import type { SortKey } from "../sort-order.ts";
-import type { Working } from "../steps.ts";
-import { bytesOfValue } from "../value-memory.ts";
+import type { Pausable } from "../steps.ts";
+import { measureValueMemory } from "../value-memory.ts";
 
 export interface KeyOrder<K> {
   compare(a: K, b: K): number;
@@ -13,25 +13,25 @@ export interface KeyOrder<K> {
   encode(key: K): string;
   decode(text: string): K;
   /** Versions of encode() and decode() that pause. They return undefined for a small key. */
-  encodeLarge?(key: K): Working<string> | undefined;
-  decodeLarge?(text: string): Working<K> | undefined;
+  encodeLarge?(key: K): Pausable<string> | undefined;
+  decodeLarge?(text: string): Pausable<K> | undefined;
   /** Estimates the memory use of a key. */
   bytesOf(key: K): number;
 }
 
 /** The order of the byte-string keys that ordered-key.ts builds. */
-export const byteOrder: KeyOrder<string> = {
+export const byteKeyOrder: KeyOrder<string> = {
   compare: (a, b) => (a < b ? -1 : a === b ? 0 : 1),
   encode: (key) => key,
   decode: (text) => text,
-  bytesOf: bytesOfValue,
+  bytesOf: measureValueMemory,
 };
 
 /**
  * Returns a KeyOrder for arrays of values. It is used for orders that bytes cannot express, such as
  * a collation.
  */
-export function valueOrder<K extends SortKey>(compare: (a: K, b: K) => number): KeyOrder<K> {
+export function valueKeyOrder<K extends SortKey>(compare: (a: K, b: K) => number): KeyOrder<K> {
   return {
     compare,
     encode(key) {
@@ -42,17 +42,17 @@ export function valueOrder<K extends SortKey>(compare: (a: K, b: K) => number): 
     },
     decode: (text) => readArray(Buffer.from(text, "latin1"), 0) as SortKey as K,
     encodeLarge: (key) => (isLargeValue(key as BsonArray) ? encodeValues(key) : undefined),
-    decodeLarge: (text) => (text.length > LARGE_BYTES ? decodeValues<K>(text) : undefined),
-    bytesOf: (key) => bytesOfValue(key as BsonArray),
+    decodeLarge: (text) => (text.length > LARGE_VALUE_BYTES ? decodeValues<K>(text) : undefined),
+    bytesOf: (key) => measureValueMemory(key as BsonArray),
   };
 }
 
-function* encodeValues(key: SortKey): Working<string> {
+function* encodeValues(key: SortKey): Pausable<string> {
   const fields = new Map(key.map((each, at) => [String(at), each ?? null]));
   return (yield* encodeInSteps(fields)).toString("latin1");
 }
 
-function* decodeValues<K extends SortKey>(text: string): Working<K> {
-  const fields = yield* valuesInSteps(Buffer.from(text, "latin1"));
+function* decodeValues<K extends SortKey>(text: string): Pausable<K> {
+  const fields = yield* decodeInSteps(Buffer.from(text, "latin1"));
   return [...fields.values()] as SortKey as K;
 }

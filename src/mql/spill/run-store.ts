@@ -8,9 +8,9 @@
 import { isCronosError } from "../../base/errors.ts";
 import { countWorkForBytes } from "../../base/work-meter.ts";
 import { int32At } from "../../bson/read.ts";
-import { exceededMemory, spillingOf, stageBytesMax } from "../pipeline/held-bytes.ts";
-import type { SharedMemory, SpillFile } from "../query-context.ts";
-import { SharedPart } from "../shared-part.ts";
+import { memoryLimitError, spillSettingsOf, stageBytesMax } from "../pipeline/held-bytes.ts";
+import type { SharedMemoryBudget, SpillFile } from "../query-context.ts";
+import { MemoryReservation } from "../shared-part.ts";
 
 /** The size of a block. A larger record gets a block of its own. */
 const BLOCK_BYTES = 32 * 1024;
@@ -18,7 +18,7 @@ const BLOCK_BYTES = 32 * 1024;
 /** A block's bytes in memory, or its location in the temporary file. */
 type Block = Buffer | { readonly position: number; readonly length: number };
 
-export interface Run {
+export interface StoredRun {
   /** The blocks of the run. Each is replaced by undefined once it has been read. */
   readonly blocks: (Block | undefined)[];
   /** The size of the largest block, which is the memory that a reader needs. */
@@ -27,18 +27,18 @@ export interface Run {
 
 export class RunStore {
   readonly #stage: string;
-  readonly #memory: SharedMemory | undefined;
-  readonly #part: SharedPart;
+  readonly #memory: SharedMemoryBudget | undefined;
+  readonly #part: MemoryReservation;
   #file: SpillFile | undefined;
   #bytes = 0;
   /** The DISK_FULL error that stopped spilling, if there was one. */
   #diskFull: Error | undefined;
 
   /** The caller must call close() to release the memory and the file. */
-  constructor(stage: string, memory: SharedMemory | undefined) {
+  constructor(stage: string, memory: SharedMemoryBudget | undefined) {
     this.#stage = stage;
     this.#memory = memory;
-    this.#part = new SharedPart(memory);
+    this.#part = new MemoryReservation(memory);
   }
 
   put(block: Buffer): Block {
@@ -60,18 +60,20 @@ export class RunStore {
     const bytesMax = stageBytesMax(this.#memory);
     const isRefused = this.#memory?.spilling === "refused";
     if ((this.#bytes += bytes) > bytesMax) {
-      throw this.#diskFull ?? exceededMemory(this.#stage, bytesMax, isRefused);
+      throw this.#diskFull ?? memoryLimitError(this.#stage, bytesMax, isRefused);
     }
     try {
       this.#part.set(this.#bytes);
     } catch (error) {
-      throw this.#diskFull ?? (isRefused ? exceededMemory(this.#stage, this.#bytes, true) : error);
+      throw (
+        this.#diskFull ?? (isRefused ? memoryLimitError(this.#stage, this.#bytes, true) : error)
+      );
     }
   }
 
   /** Writes a block to disk if necessary. Returns undefined if the block should stay in memory. */
   #spilled(block: Buffer): Block | undefined {
-    const spilling = spillingOf(this.#memory);
+    const spilling = spillSettingsOf(this.#memory);
     if (spilling === undefined || this.#diskFull !== undefined) return undefined;
     // The other half of the budget is for the records that are being sorted or merged.
     const hasRoom = this.#bytes + block.length <= spilling.afterBytes / 2;
@@ -134,7 +136,7 @@ export class RunWriter {
     this.#at = 0;
   }
 
-  finish(): Run {
+  finish(): StoredRun {
     this.#endBlock();
     return { blocks: this.#blocks, readerBytes: this.#readerBytes };
   }
@@ -146,13 +148,13 @@ export class RunReader {
   /** The key of the current record. */
   key = "";
   readonly #store: RunStore;
-  readonly #blocks: Run["blocks"];
+  readonly #blocks: StoredRun["blocks"];
   #nextBlock = 0;
   #bytes: Buffer = nothing;
   #at = 0;
   #end = 0;
 
-  constructor(store: RunStore, { blocks }: Run) {
+  constructor(store: RunStore, { blocks }: StoredRun) {
     this.#store = store;
     this.#blocks = blocks;
   }

@@ -2,11 +2,11 @@
  * Buffers documents to be read back once in the same order, and spills them to disk if there are
  * many.
  */
-import { bytesIfSmall, encodeInSteps } from "../large-values.ts";
+import { encodeIfSmall, encodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { bytesOfDocument } from "../pipeline/held-bytes.ts";
-import type { SharedMemory } from "../query-context.ts";
-import type { Working } from "../steps.ts";
+import { estimateDocumentMemory } from "../pipeline/held-bytes.ts";
+import type { SharedMemoryBudget } from "../query-context.ts";
+import type { Pausable } from "../steps.ts";
 import { RunReader, RunStore, RunWriter } from "./run-store.ts";
 
 /** The first documents are kept as they are, without packing, until they use this much memory. */
@@ -19,17 +19,17 @@ export class Spool {
   #writer: RunWriter | undefined;
 
   /** The caller must call close() when done. `stage` names the stage in error messages. */
-  constructor(stage: string, memory: SharedMemory | undefined) {
+  constructor(stage: string, memory: SharedMemoryBudget | undefined) {
     this.#store = new RunStore(stage, memory);
   }
 
-  *add(document: MqlDocument): Working<void> {
+  *add(document: MqlDocument): Pausable<void> {
     if (this.#firstBytes < FIRST_BYTES) {
       this.#first.push(document);
-      this.#firstBytes += bytesOfDocument(document);
+      this.#firstBytes += estimateDocumentMemory(document);
       return;
     }
-    const bytes = bytesIfSmall(document) ?? (yield* encodeInSteps(document));
+    const bytes = encodeIfSmall(document) ?? (yield* encodeInSteps(document));
     (this.#writer ??= new RunWriter(this.#store)).add("", bytes);
   }
 

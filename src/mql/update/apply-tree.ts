@@ -8,15 +8,21 @@ import { readValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showField } from "../show-value.ts";
-import { checkNesting, checkTopNames } from "./check-document.ts";
-import { fieldName } from "./field-name.ts";
+import { checkNesting, checkTopLevelNames } from "./check-document.ts";
+import { parseFieldName } from "./field-name.ts";
 import type { FieldName } from "./field-name.ts";
-import type { Modifier, Place } from "./modifier.ts";
-import { setTo } from "./operators/set.ts";
-import { encodedPart, nullValue, PatchedDocument } from "./patched-document.ts";
-import type { Entry } from "./patched-document.ts";
+import type { Modifier, FieldLocation } from "./modifier.ts";
+import { setModifier } from "./operators/set.ts";
+import { encodePatchedValue, nullValue, PatchedDocument } from "./patched-document.ts";
+import type { PatchEntry } from "./patched-document.ts";
 import { mergeChildren, mergeNodes } from "./update-tree.ts";
-import type { Action, Child, ElementsNode, FieldsNode, UpdateNode } from "./update-tree.ts";
+import type {
+  UpdateAction,
+  UpdateChild,
+  ElementsNode,
+  FieldsNode,
+  UpdateNode,
+} from "./update-tree.ts";
 
 export interface ApplyOptions {
   /** Whether the document is being inserted by an upsert. */
@@ -28,7 +34,7 @@ export interface ApplyOptions {
   readonly position: () => number | undefined;
 }
 
-export function applyTree(
+export function applyUpdateTree(
   tree: FieldsNode,
   document: PatchedDocument,
   options: ApplyOptions,
@@ -37,19 +43,19 @@ export function applyTree(
 }
 
 /** An entry that has not been removed. */
-type Present = Entry & { readonly part: RawValue | PatchedDocument };
+type Present = PatchEntry & { readonly part: RawValue | PatchedDocument };
 
 /** The result of looking up a path. */
-type Spot =
+type PathTarget =
   | { readonly kind: "present"; readonly parent: PatchedDocument; readonly entry: Present }
   /** The field is missing but can be created. */
   | { readonly kind: "missing"; readonly parent: PatchedDocument; readonly name: string }
   /** The field cannot be created, because the path leads through a value that cannot contain it. */
   | { readonly kind: "blocked"; readonly name: string; readonly by: () => string };
 
-const idName = fieldName("_id");
+const idName = parseFieldName("_id");
 
-class TreeWalk implements Place {
+class TreeWalk implements FieldLocation {
   readonly #root: PatchedDocument;
   readonly #options: ApplyOptions;
   readonly #path: string[] = [];
@@ -73,10 +79,10 @@ class TreeWalk implements Place {
   }
 
   start(tree: FieldsNode): void {
-    this.#children(tree, (name) => spotIn(this.#root, name, () => ""));
+    this.#children(tree, (name) => targetIn(this.#root, name, () => ""));
   }
 
-  #children(node: FieldsNode, spotOf: (name: FieldName) => Spot): void {
+  #children(node: FieldsNode, spotOf: (name: FieldName) => PathTarget): void {
     const children = node.positional === undefined ? node.children : this.#withPositional(node);
     for (const { name, node: child } of children) {
       this.#path.push(name.text);
@@ -86,17 +92,17 @@ class TreeWalk implements Place {
   }
 
   /** Returns a node's children with "$" resolved to the index that the filter matched. */
-  #withPositional({ children, positional }: FieldsNode): readonly Child[] {
+  #withPositional({ children, positional }: FieldsNode): readonly UpdateChild[] {
     const position = this.#options.position();
     if (position === undefined || positional === undefined) {
       const message = "The positional operator did not find the match needed from the query.";
       throw mqlError("BadValue", message);
     }
-    const matched = { name: fieldName(String(position)), node: positional };
+    const matched = { name: parseFieldName(String(position)), node: positional };
     return mergeChildren([matched], children, this.path);
   }
 
-  #walk(node: UpdateNode, spot: Spot): void {
+  #walk(node: UpdateNode, spot: PathTarget): void {
     if (node.kind === "leaf") this.#act(node.action, spot);
     else if (node.kind === "elements") this.#elements(node, spot);
     else if (spot.kind === "blocked") this.#children(node, () => spot);
@@ -104,7 +110,7 @@ class TreeWalk implements Place {
     else if (isNested(spot.entry)) {
       const { parent, entry } = spot;
       const opened = parent.open(entry);
-      this.#children(node, (name) => spotIn(opened, name, () => showEntry(entry)));
+      this.#children(node, (name) => targetIn(opened, name, () => showEntry(entry)));
     } else {
       const by = (): string => showEntry(spot.entry);
       this.#children(node, ({ text }) => ({ kind: "blocked", name: text, by }));
@@ -112,14 +118,14 @@ class TreeWalk implements Place {
   }
 
   /** Creates a missing subdocument, but only if the update adds a field to it. */
-  #make(node: FieldsNode, { parent, name }: Spot & { readonly kind: "missing" }): void {
+  #make(node: FieldsNode, { parent, name }: PathTarget & { readonly kind: "missing" }): void {
     const made = PatchedDocument.empty();
-    this.#children(node, (inner) => spotIn(made, inner, () => ""));
+    this.#children(node, (inner) => targetIn(made, inner, () => ""));
     if (made.isChanged) parent.add(name, made);
   }
 
   /** Applies "$[]" and "$[name]" to the array elements that their filters match. */
-  #elements(node: ElementsNode, spot: Spot): void {
+  #elements(node: ElementsNode, spot: PathTarget): void {
     if (spot.kind !== "present") {
       const message = `The path '${this.path}' must exist in the document in order to apply array updates.`;
       throw mqlError("BadValue", message);
@@ -132,7 +138,7 @@ class TreeWalk implements Place {
     const array = parent.open(place);
     let matched = 0;
     let changed = 0;
-    let first: Entry | undefined;
+    let first: PatchEntry | undefined;
     for (const entry of array.entries()) {
       this.#path.push(entry.name);
       const child = this.#matching(node, entry.part);
@@ -162,12 +168,12 @@ class TreeWalk implements Place {
     return node;
   }
 
-  #act(action: Action, spot: Spot): void {
+  #act(action: UpdateAction, spot: PathTarget): void {
     if (action.kind === "modify") this.#modify(action.modifier, spot);
     else if (action.kind === "move") this.#move(action, spot);
   }
 
-  #modify(modifier: Modifier, spot: Spot): void {
+  #modify(modifier: Modifier, spot: PathTarget): void {
     if (modifier.isForInsert === true && !this.#options.isInsert) return;
     if (spot.kind === "present") {
       this.#change(modifier, spot);
@@ -189,7 +195,7 @@ class TreeWalk implements Place {
     }
   }
 
-  #change(modifier: Modifier, { parent, entry }: Spot & { readonly kind: "present" }): void {
+  #change(modifier: Modifier, { parent, entry }: PathTarget & { readonly kind: "present" }): void {
     const { part } = entry;
     assert(!(part instanceof PatchedDocument), "Operators have paths of their own");
     const change = modifier.change(part, this);
@@ -215,8 +221,8 @@ class TreeWalk implements Place {
     const [top = ""] = this.#path;
     checkNesting(value, this.#path.length);
     if (top.startsWith("$") && !this.#options.isInsert) {
-      if (this.#path.length === 1 || this.#root.find(fieldName(top)) === undefined) {
-        checkTopNames([top]);
+      if (this.#path.length === 1 || this.#root.find(parseFieldName(top)) === undefined) {
+        checkTopLevelNames([top]);
       }
     }
   }
@@ -228,13 +234,13 @@ class TreeWalk implements Place {
 
   #idGrows(grown: PatchedDocument): Error {
     const path = this.#path.slice(0, -1);
-    const shown = showField(path.at(-1) ?? "", readValue(encodedPart(grown)));
+    const shown = showField(path.at(-1) ?? "", readValue(encodePatchedValue(grown)));
     const message = `Updating the path '${path.join(".")}' to ${shown} would modify the immutable field '_id'`;
     return mqlError("ImmutableField", message);
   }
 
   /** $rename: sets the new field, then removes the old one. */
-  #move({ from, to }: Action & { readonly kind: "move" }, spot: Spot): void {
+  #move({ from, to }: UpdateAction & { readonly kind: "move" }, spot: PathTarget): void {
     const path = from.map(({ text }) => text).join(".");
     const source = this.#follow(from);
     if (source.blockedBy !== undefined) {
@@ -248,7 +254,7 @@ class TreeWalk implements Place {
     this.#refuseArray("source", path, source.array);
     this.#refuseArray("destination", this.path, this.#follow(to).array);
     assert(!(entry.part instanceof PatchedDocument), "Operators have paths of their own");
-    this.#modify(setTo(entry.part), spot);
+    this.#modify(setModifier(entry.part), spot);
     if (from[0]?.text === "_id") {
       this.#path.splice(0, Infinity, path);
       throw this.#idChanges();
@@ -290,7 +296,7 @@ class TreeWalk implements Place {
   }
 }
 
-function spotIn(parent: PatchedDocument, name: FieldName, by: () => string): Spot {
+function targetIn(parent: PatchedDocument, name: FieldName, by: () => string): PathTarget {
   const entry = parent.find(name);
   if (entry !== undefined) return { kind: "present", parent, entry: entry as Present };
   if (!parent.isArray) return { kind: "missing", parent, name: name.text };
@@ -298,7 +304,7 @@ function spotIn(parent: PatchedDocument, name: FieldName, by: () => string): Spo
   return { kind: "missing", parent, name: String(name.index) };
 }
 
-function isChanged({ part }: Entry, before: RawValue): boolean {
+function isChanged({ part }: PatchEntry, before: RawValue): boolean {
   return part instanceof PatchedDocument ? part.isChanged : part !== before;
 }
 
@@ -308,5 +314,8 @@ function isNested({ part }: Present): boolean {
 }
 
 function showEntry({ name, part }: Present): string {
-  return showField(name, readValue(part instanceof PatchedDocument ? encodedPart(part) : part));
+  return showField(
+    name,
+    readValue(part instanceof PatchedDocument ? encodePatchedValue(part) : part),
+  );
 }

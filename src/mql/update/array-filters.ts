@@ -6,7 +6,7 @@ import { isDocument, typeName } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { buildBsonDocument } from "../../bson/write.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { filterOf } from "../filter/compile-filter.ts";
+import { compileFilterNode } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import { parseFilter } from "../filter/parse-filter.ts";
 import { mongoCodeOf, mqlError } from "../mql-error.ts";
@@ -41,7 +41,7 @@ function parseArrayFilter(
   try {
     const node = parseFilter(filter);
     name = fieldOf(node);
-    const compiled = filterOf(node, context);
+    const compiled = compileFilterNode(node, context);
     const field = name ?? "";
     test = (element) => {
       return compiled.matches(buildBsonDocument((writer) => writer.rawField(field, element)));

@@ -23,7 +23,7 @@ export function checkNesting({ bytes, type, at, end }: RawValue, depth: number):
 const references = new Set(["$ref", "$id", "$db"]);
 
 /** Throws if a top-level field name starts with "$", unless it belongs to a well-formed DBRef. */
-export function checkTopNames(names: readonly string[]): void {
+export function checkTopLevelNames(names: readonly string[]): void {
   for (const [at, name] of names.entries()) {
     if (!name.startsWith("$")) continue;
     if (!references.has(name)) throw refusedName(name);

@@ -4,9 +4,9 @@
  */
 import { isArray } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
-import { operatorUpdate } from "./operator-update.ts";
-import { pipelineUpdate } from "./pipeline-update.ts";
-import { replacement } from "./replacement.ts";
+import { compileOperatorUpdate } from "./operator-update.ts";
+import { compilePipelineUpdate } from "./pipeline-update.ts";
+import { compileReplacement } from "./replacement.ts";
 import type { UpdateContext } from "./update-context.ts";
 import type { Update } from "./update.ts";
 
@@ -14,8 +14,10 @@ export type { UpdateContext } from "./update-context.ts";
 
 /** Throws an mqlError for an update that is not valid. */
 export function compileUpdate(update: BsonDocument | BsonArray, context: UpdateContext): Update {
-  if (isArray(update)) return pipelineUpdate(update, context);
-  return isReplacement(update) ? replacement(update, context) : operatorUpdate(update, context);
+  if (isArray(update)) return compilePipelineUpdate(update, context);
+  return isReplacement(update)
+    ? compileReplacement(update, context)
+    : compileOperatorUpdate(update, context);
 }
 
 /** Returns whether an update is a replacement document, which may be empty. */

@@ -5,8 +5,8 @@ import { readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { DescribedPath } from "./described-path.ts";
 import type { PathParts } from "./described-path.ts";
-import { encodedPart, PatchedDocument } from "./patched-document.ts";
-import type { Part } from "./patched-document.ts";
+import { encodePatchedValue, PatchedDocument } from "./patched-document.ts";
+import type { PatchedValue } from "./patched-document.ts";
 import type { UpdateDescription } from "./update.ts";
 
 export function describeChanges(document: PatchedDocument): UpdateDescription {
@@ -29,6 +29,6 @@ export function describeChanges(document: PatchedDocument): UpdateDescription {
   return ambiguousPaths.size === 0 ? description : { ...description, ambiguousPaths };
 }
 
-function valueOf(part: NonNullable<Part>): BsonValue {
-  return readValue(part instanceof PatchedDocument ? encodedPart(part) : part);
+function valueOf(part: NonNullable<PatchedValue>): BsonValue {
+  return readValue(part instanceof PatchedDocument ? encodePatchedValue(part) : part);
 }

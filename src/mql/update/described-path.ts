@@ -6,7 +6,7 @@
 /** The components of a path: strings for field names and numbers for array indexes. */
 export type PathParts = readonly (string | number)[];
 
-const arrayPlace = /^(?:0|[1-9]\d*)$/;
+const arrayIndexPattern = /^(?:0|[1-9]\d*)$/;
 
 export class DescribedPath {
   /** The path in dotted notation. */
@@ -22,7 +22,7 @@ export class DescribedPath {
     this.#last = isInArray ? Number(name) : name;
     this.text = parent === undefined ? name : `${parent.text}.${name}`;
     const isMisleading =
-      parent !== undefined && (parent.#isAmbiguous || (!isInArray && arrayPlace.test(name)));
+      parent !== undefined && (parent.#isAmbiguous || (!isInArray && arrayIndexPattern.test(name)));
     this.#isAmbiguous = isMisleading || name.includes(".");
   }
 

@@ -8,7 +8,7 @@ export interface FieldName {
 
 const indexes = /^\d{1,15}$/;
 
-export function fieldName(text: string): FieldName {
+export function parseFieldName(text: string): FieldName {
   const index = indexes.test(text) ? Number(text) : undefined;
   return { text, utf8: Buffer.from(text, "utf8"), index };
 }

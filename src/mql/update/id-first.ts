@@ -8,7 +8,7 @@ import { buildBsonDocument } from "../../bson/write.ts";
 import { mqlError } from "../mql-error.ts";
 import { showField } from "../show-value.ts";
 import { checkId } from "./check-document.ts";
-import { checkSize } from "./patched-document.ts";
+import { checkUpdatedSize } from "./patched-document.ts";
 
 const idName = Buffer.from("_id");
 
@@ -60,6 +60,6 @@ function joined(id: ElementCursor, document: Buffer): Buffer {
 }
 
 function checked(document: Buffer): Buffer {
-  checkSize(document.length);
+  checkUpdatedSize(document.length);
   return document;
 }

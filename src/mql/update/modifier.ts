@@ -8,7 +8,7 @@ import { buildBsonDocument } from "../../bson/write.ts";
 import type { UpdateContext } from "./update-context.ts";
 
 /** Identifies a field in error messages. */
-export interface Place {
+export interface FieldLocation {
   readonly name: string;
   /** The field's dotted path. */
   readonly path: string;
@@ -17,9 +17,9 @@ export interface Place {
 }
 
 /** The change to a value: a replacement, elements appended to an array, or removal. */
-export type Change = RawValue | Appended | "removed";
+export type ValueChange = RawValue | AppendedElements | "removed";
 
-export interface Appended {
+export interface AppendedElements {
   readonly appended: readonly RawValue[];
   /** Whether change streams report the whole array instead of only the new elements. */
   readonly isToldWhole: boolean;
@@ -27,7 +27,7 @@ export interface Appended {
 
 export interface Modifier {
   /** Returns the change to an existing value, or undefined if it stays the same. */
-  change(value: RawValue, place: Place): Change | undefined;
+  change(value: RawValue, place: FieldLocation): ValueChange | undefined;
   /** Returns the value for a missing field. If omitted, a missing field stays missing. */
   readonly create?: (() => RawValue) | undefined;
   /** Whether the modifier does nothing, instead of throwing, if its path leads through a scalar. */
@@ -44,7 +44,7 @@ export type ParseModifier = (
 ) => Modifier;
 
 /** Builds an encoded array from encoded values. */
-export function arrayOf(values: readonly RawValue[]): RawValue {
+export function encodeRawArray(values: readonly RawValue[]): RawValue {
   const bytes = buildBsonDocument((writer) => {
     writer.beginArray("");
     for (let at = 0; at < values.length; at++) {

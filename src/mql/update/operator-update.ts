@@ -1,6 +1,6 @@
 /** Updates that consist of operators. */
 import type { BsonDocument } from "../../bson/types.ts";
-import { applyTree } from "./apply-tree.ts";
+import { applyUpdateTree } from "./apply-tree.ts";
 import { describeChanges } from "./describe-changes.ts";
 import { withIdFirst } from "./id-first.ts";
 import { parseOperators } from "./parse-operators.ts";
@@ -10,19 +10,22 @@ import type { Update } from "./update.ts";
 import { documentFromFilter } from "./upsert-fields.ts";
 
 /** Compiles an update such as { $set: { a: 1 }, $inc: { "b.c": 2 } }. */
-export function operatorUpdate(update: BsonDocument, context: UpdateContext): Update {
+export function compileOperatorUpdate(update: BsonDocument, context: UpdateContext): Update {
   const { filter } = context;
   const tree = parseOperators(update, context);
   return {
     apply: (document) => {
       const patched = PatchedDocument.of(document);
-      applyTree(tree, patched, { isInsert: false, position: () => filter.positionIn(document) });
+      applyUpdateTree(tree, patched, {
+        isInsert: false,
+        position: () => filter.positionIn(document),
+      });
       if (!patched.isChanged) return undefined;
       return { document: patched.encode(), description: describeChanges(patched) };
     },
     insert: (newId) => {
       const patched = PatchedDocument.of(documentFromFilter(filter.node));
-      applyTree(tree, patched, { isInsert: true, position: () => undefined });
+      applyUpdateTree(tree, patched, { isInsert: true, position: () => undefined });
       return withIdFirst(patched.encode(), newId);
     },
   };

@@ -4,8 +4,8 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showField, showValue } from "../show-value.ts";
 import { parseArrayFilters } from "./array-filters.ts";
-import { fieldName } from "./field-name.ts";
-import { operators } from "./operators/operators.ts";
+import { parseFieldName } from "./field-name.ts";
+import { updateOperators } from "./operators/operators.ts";
 import type { UpdateContext } from "./update-context.ts";
 import { splitPath, UpdateTree } from "./update-tree.ts";
 import type { FieldsNode } from "./update-tree.ts";
@@ -13,7 +13,7 @@ import type { FieldsNode } from "./update-tree.ts";
 export function parseOperators(update: BsonDocument, context: UpdateContext): FieldsNode {
   const tree = new UpdateTree(parseArrayFilters(context.arrayFilters ?? [], context));
   for (const [operator, fields] of update) {
-    const parse = operators.get(operator);
+    const parse = updateOperators.get(operator);
     if (parse === undefined && operator !== "$rename") {
       const message =
         `Unknown modifier: ${operator}. Expected a valid update modifier or pipeline-style ` +
@@ -66,5 +66,9 @@ function addRename(tree: UpdateTree, path: string, argument: BsonValue): void {
     const message = `The ${role} field for $rename may not be dynamic: ${parts.join(".")}`;
     throw mqlError("BadValue", message);
   }
-  tree.add(argument, to, { kind: "move", from: from.map(fieldName), to: to.map(fieldName) });
+  tree.add(argument, to, {
+    kind: "move",
+    from: from.map(parseFieldName),
+    to: to.map(parseFieldName),
+  });
 }

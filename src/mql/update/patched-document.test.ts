@@ -3,18 +3,21 @@ import { test } from "node:test";
 import { parseExtendedDocument, printExtendedJson } from "../../bson/extended-json.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { encodeDocument, encodeValue } from "../../bson/write.ts";
-import { fieldName } from "./field-name.ts";
+import { parseFieldName } from "./field-name.ts";
 import { PatchedDocument } from "./patched-document.ts";
-import type { Entry } from "./patched-document.ts";
+import type { PatchEntry } from "./patched-document.ts";
 
 function patched(text: string): PatchedDocument {
   return PatchedDocument.of(encodeDocument(parseExtendedDocument(text)));
 }
 
-function entryOf(document: PatchedDocument, name: string): Entry & { readonly part: RawValue } {
-  const entry = document.find(fieldName(name));
+function entryOf(
+  document: PatchedDocument,
+  name: string,
+): PatchEntry & { readonly part: RawValue } {
+  const entry = document.find(parseFieldName(name));
   assert.ok(entry?.part !== undefined);
-  return entry as Entry & { readonly part: RawValue };
+  return entry as PatchEntry & { readonly part: RawValue };
 }
 
 test("a document is written with its changes, in the order of its fields", () => {
@@ -22,8 +25,8 @@ test("a document is written with its changes, in the order of its fields", () =>
   document.replace(entryOf(document, "c"), encodeValue("new"));
   document.add("e", encodeValue(5));
   document.replace(entryOf(document, "a"), undefined);
-  assert.equal(document.find(fieldName("a")), undefined);
-  assert.equal(document.find(fieldName("x")), undefined);
+  assert.equal(document.find(parseFieldName("a")), undefined);
+  assert.equal(document.find(parseFieldName("x")), undefined);
   assert.equal(printExtendedJson(document.encode()), '{"b":2,"c":"new","d":4,"e":5}');
 });
 

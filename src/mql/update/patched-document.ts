@@ -27,9 +27,9 @@ export const nullValue = encodeValue(null);
 const emptyDocument = encodeDocument(new Map());
 
 /** The value of an element, or undefined if it was removed. */
-export type Part = RawValue | PatchedDocument | undefined;
+export type PatchedValue = RawValue | PatchedDocument | undefined;
 
-export interface Entry {
+export interface PatchEntry {
   readonly name: string;
   /**
    * The element's byte range in the source, starting at its type byte. Both offsets are 0 for an
@@ -37,13 +37,13 @@ export interface Entry {
    */
   readonly start: number;
   readonly end: number;
-  readonly part: Part;
+  readonly part: PatchedValue;
   /** Whether change streams report the whole value instead of the changes inside it. */
   readonly isToldWhole: boolean;
 }
 
-interface MutableEntry extends Entry {
-  part: Part;
+interface MutableEntry extends PatchEntry {
+  part: PatchedValue;
   isToldWhole: boolean;
 }
 
@@ -102,7 +102,7 @@ export class PatchedDocument {
   }
 
   /** Finds a field by name, or an array element by index. */
-  find(name: FieldName): Entry | undefined {
+  find(name: FieldName): PatchEntry | undefined {
     if (this.isArray && name.index === undefined) return undefined;
     const key = this.isArray ? String(name.index) : name.text;
     const added = this.#added?.get(key);
@@ -113,7 +113,7 @@ export class PatchedDocument {
     return isPadding ? addedEntry(key, nullValue) : undefined;
   }
 
-  #entryAt(elements: ElementCursor, name: string): Entry | undefined {
+  #entryAt(elements: ElementCursor, name: string): PatchEntry | undefined {
     const start = elements.nameAt - 1;
     const patched = this.#patches?.get(start);
     if (patched !== undefined) return patched.part === undefined ? undefined : patched;
@@ -150,7 +150,7 @@ export class PatchedDocument {
   }
 
   /** Yields the original elements, ignoring all changes. */
-  *entries(): Iterable<Entry & { readonly part: RawValue }> {
+  *entries(): Iterable<PatchEntry & { readonly part: RawValue }> {
     const elements = new ElementCursor(this.#bytes, this.#at);
     for (let index = 0; elements.next(); index++) {
       yield {
@@ -164,13 +164,13 @@ export class PatchedDocument {
   }
 
   /** Replaces the value of an entry returned by find(). An undefined value removes it. */
-  replace(entry: Entry, part: Part): void {
+  replace(entry: PatchEntry, part: PatchedValue): void {
     this.#patch(entry).part = part;
     this.#markChanged();
   }
 
   /** Opens a nested document or array for changes. */
-  open(entry: Entry & { readonly part: RawValue | PatchedDocument }): PatchedDocument {
+  open(entry: PatchEntry & { readonly part: RawValue | PatchedDocument }): PatchedDocument {
     if (entry.part instanceof PatchedDocument) return entry.part;
     const opened = new PatchedDocument(entry.part);
     opened.#parent = this;
@@ -178,11 +178,11 @@ export class PatchedDocument {
     return opened;
   }
 
-  tellWhole(entry: Entry): void {
+  tellWhole(entry: PatchEntry): void {
     this.#patch(entry).isToldWhole = true;
   }
 
-  #patch(entry: Entry): MutableEntry {
+  #patch(entry: PatchEntry): MutableEntry {
     if (entry.start === 0) (this.#added ??= new Map()).set(entry.name, entry);
     else (this.#patches ??= new Map()).set(entry.start, entry);
     return entry;
@@ -221,11 +221,11 @@ export class PatchedDocument {
   }
 
   /** The changed elements of the source, in the order in which the update visited them. */
-  get patches(): readonly Entry[] {
+  get patches(): readonly PatchEntry[] {
     return this.#patches === undefined ? none : [...this.#patches.values()].filter(isEffective);
   }
 
-  get added(): readonly Entry[] {
+  get added(): readonly PatchEntry[] {
     return this.#added === undefined ? none : [...this.#added.values()].filter(isThere);
   }
 
@@ -234,7 +234,7 @@ export class PatchedDocument {
    */
   encode(): Buffer {
     const bytes = buildBsonDocument((writer) => this.write(writer));
-    checkSize(bytes.length);
+    checkUpdatedSize(bytes.length);
     return bytes;
   }
 
@@ -263,17 +263,17 @@ export class PatchedDocument {
   }
 }
 
-function addedEntry(name: string, part: RawValue | PatchedDocument): Entry {
+function addedEntry(name: string, part: RawValue | PatchedDocument): PatchEntry {
   return { name, start: 0, end: 0, part, isToldWhole: false };
 }
 
-const none: readonly Entry[] = [];
+const none: readonly PatchEntry[] = [];
 
-function isThere({ part }: Entry): boolean {
+function isThere({ part }: PatchEntry): boolean {
   return part !== undefined;
 }
 
-function isEffective({ part }: Entry): boolean {
+function isEffective({ part }: PatchEntry): boolean {
   return !(part instanceof PatchedDocument) || part.isChanged;
 }
 
@@ -286,16 +286,16 @@ function writePart(writer: BsonWriter, name: string, part: RawValue | PatchedDoc
   } else {
     writer.rawField(name, part);
   }
-  checkSize(writer.length);
+  checkUpdatedSize(writer.length);
 }
 
 /** Encodes a patched document or array as a RawValue. */
-export function encodedPart(part: PatchedDocument): RawValue {
+export function encodePatchedValue(part: PatchedDocument): RawValue {
   const bytes = buildBsonDocument((writer) => writePart(writer, "", part));
   return { bytes, type: bytes[4] as number, at: 6, end: bytes.length - 1 };
 }
 
-export function checkSize(bytes: number): void {
+export function checkUpdatedSize(bytes: number): void {
   if (bytes <= DOCUMENT_BYTES_MAX) return;
   const message = `Resulting document after update is larger than ${DOCUMENT_BYTES_MAX}`;
   throw mqlError("BSONObjectTooLarge", message);

@@ -1,11 +1,11 @@
 /** Updates that are aggregation pipelines. */
 import { bsonTypes, isDocument } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
-import { bytesOf } from "../mql-document.ts";
+import { toEncoded } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import { compilePipeline } from "../pipeline/compile-pipeline.ts";
 import type { Pipeline, PipelineSources } from "../pipeline/pipeline.ts";
-import { resultsOf } from "../steps.ts";
+import { resultsWithoutPauses } from "../steps.ts";
 import { checkNesting } from "./check-document.ts";
 import { describeDifference } from "./describe-difference.ts";
 import { withIdFirst, withIdOf } from "./id-first.ts";
@@ -33,7 +33,7 @@ const noSources: PipelineSources = {
 };
 
 /** Compiles an update such as [{ $set: { sum: { $add: ["$a", "$b"] } } }]. */
-export function pipelineUpdate(stages: BsonArray, context: UpdateContext): Update {
+export function compilePipelineUpdate(stages: BsonArray, context: UpdateContext): Update {
   if (context.arrayFilters !== undefined && context.arrayFilters.length > 0) {
     const message = "arrayFilters may not be specified for pipeline-style updates";
     throw mqlError("FailedToParse", message);
@@ -58,8 +58,8 @@ export function pipelineUpdate(stages: BsonArray, context: UpdateContext): Updat
 }
 
 function updatedBy(pipeline: Pipeline, document: Buffer): Buffer {
-  const [result = document] = resultsOf(pipeline.run([document], noSources));
-  const bytes = bytesOf(result);
+  const [result = document] = resultsWithoutPauses(pipeline.run([document], noSources));
+  const bytes = toEncoded(result);
   checkNesting({ bytes, type: bsonTypes.document, at: 0, end: bytes.length }, 0);
   return withIdOf(document, bytes);
 }

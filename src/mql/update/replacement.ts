@@ -3,7 +3,7 @@ import { bsonTypes, Timestamp } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { mqlError } from "../mql-error.ts";
-import { checkNesting, checkTopNames } from "./check-document.ts";
+import { checkNesting, checkTopLevelNames } from "./check-document.ts";
 import { withIdFirst, withIdOf } from "./id-first.ts";
 import { currentTimestamp } from "./operators/set.ts";
 import type { UpdateContext } from "./update-context.ts";
@@ -11,7 +11,7 @@ import type { Update } from "./update.ts";
 import { idFromFilter } from "./upsert-fields.ts";
 
 /** Compiles an update that replaces all fields of a document except its _id. */
-export function replacement(fields: BsonDocument, context: UpdateContext): Update {
+export function compileReplacement(fields: BsonDocument, context: UpdateContext): Update {
   if (context.arrayFilters !== undefined && context.arrayFilters.length > 0) {
     const message = "arrayFilters may not be specified for replacement-style updates";
     throw mqlError("FailedToParse", message);
@@ -21,7 +21,7 @@ export function replacement(fields: BsonDocument, context: UpdateContext): Updat
   return {
     apply: (document) => {
       // Names that start with "$" are checked only here, because an upsert may insert them.
-      checkTopNames([...fields.keys()]);
+      checkTopLevelNames([...fields.keys()]);
       const replaced = withIdOf(document, wanted);
       return replaced.equals(document) ? undefined : { document: replaced, description: undefined };
     },

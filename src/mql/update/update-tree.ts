@@ -10,7 +10,7 @@ import { compareUtf8 } from "../../bson/compare.ts";
 import { DEPTH_MAX } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { mqlError } from "../mql-error.ts";
-import { fieldName } from "./field-name.ts";
+import { parseFieldName } from "./field-name.ts";
 import type { FieldName } from "./field-name.ts";
 import type { Modifier } from "./modifier.ts";
 
@@ -23,10 +23,10 @@ export type UpdateNode = FieldsNode | ElementsNode | LeafNode;
 
 export interface LeafNode {
   readonly kind: "leaf";
-  readonly action: Action;
+  readonly action: UpdateAction;
 }
 
-export type Action =
+export type UpdateAction =
   | { readonly kind: "modify"; readonly modifier: Modifier }
   /** The action at the target path of $rename. */
   | {
@@ -37,7 +37,7 @@ export type Action =
   /** A marker at the source path of $rename, which keeps other operators from using that path. */
   | { readonly kind: "moved" };
 
-export interface Child {
+export interface UpdateChild {
   readonly name: FieldName;
   readonly node: UpdateNode;
 }
@@ -48,7 +48,7 @@ export interface FieldsNode {
    * The children, sorted by compareNames(). "$" is stored separately, because its index depends on
    * the document.
    */
-  readonly children: readonly Child[];
+  readonly children: readonly UpdateChild[];
   readonly positional: UpdateNode | undefined;
 }
 
@@ -96,7 +96,7 @@ export class UpdateTree {
    * Adds an action at a path. `parts` is the result of splitPath(). Throws an mqlError if the path
    * conflicts with another path.
    */
-  add(path: string, parts: readonly string[], action: Action): void {
+  add(path: string, parts: readonly string[], action: UpdateAction): void {
     const keys = parts.map((part, at) => this.#keyOf(part, { path, at }));
     let draft = this.#root;
     for (let at = 0; at < parts.length - 1; at++) {
@@ -150,7 +150,7 @@ export class UpdateTree {
       kind: "fields",
       children: children
         .filter(([name]) => name !== "$")
-        .map(([name, child]) => ({ name: fieldName(name), node: this.#finished(child) })),
+        .map(([name, child]) => ({ name: parseFieldName(name), node: this.#finished(child) })),
       positional: positional === undefined ? undefined : this.#finished(positional),
     };
   }
@@ -209,10 +209,10 @@ export function mergeNodes(a: UpdateNode, b: UpdateNode, path: string): UpdateNo
 }
 
 export function mergeChildren(
-  a: readonly Child[],
-  b: readonly Child[],
+  a: readonly UpdateChild[],
+  b: readonly UpdateChild[],
   path: string,
-): readonly Child[] {
+): readonly UpdateChild[] {
   const children = new Map(a.map((child) => [child.name.text, child]));
   for (const { name, node } of b) {
     const other = children.get(name.text);

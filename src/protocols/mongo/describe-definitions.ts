@@ -2,7 +2,7 @@
 import { documentOf, isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import type { BucketOptions, IndexRequest } from "../../engine/documents/documents-api.ts";
-import { fullCollation } from "../../mql/full-collation.ts";
+import { withCollationDefaults } from "../../mql/full-collation.ts";
 
 export function describeCollectionOptions(options: BucketOptions): BsonDocument {
   const { validator, validationLevel, validationAction, others, collation } = options;
@@ -12,7 +12,7 @@ export function describeCollectionOptions(options: BucketOptions): BsonDocument 
     // Default values are omitted, as in MongoDB.
     validationLevel: validationLevel === "strict" ? undefined : validationLevel,
     validationAction: validationAction === "error" ? undefined : validationAction,
-    collation: fullCollation(collation),
+    collation: withCollationDefaults(collation),
   });
 }
 
@@ -24,7 +24,7 @@ export function describeIdIndex({ collation, others }: BucketOptions): BsonDocum
     return documentOf({ ...Object.fromEntries(clustered), expireAfterSeconds, clustered: true });
   }
   const key = documentOf({ _id: 1 });
-  return documentOf({ v: 2, key, name: "_id_", collation: fullCollation(collation) });
+  return documentOf({ v: 2, key, name: "_id_", collation: withCollationDefaults(collation) });
 }
 
 export function describeIndex(index: IndexRequest): BsonDocument {
@@ -37,7 +37,7 @@ export function describeIndex(index: IndexRequest): BsonDocument {
     sparse: index.isSparse === true ? true : undefined,
     partialFilterExpression: index.partialFilter,
     expireAfterSeconds: index.expireAfterSeconds,
-    collation: fullCollation(index.collation),
+    collation: withCollationDefaults(index.collation),
     hidden: index.isHidden === true ? true : undefined,
     ...Object.fromEntries(index.others ?? []),
   });

@@ -26,7 +26,7 @@ import { StepReader } from "../../engine/documents/step-reader.ts";
 import type { BucketCheck } from "../../models/documents/check-bucket.ts";
 import { placementOf, shardKeyOf, shardOfSlot } from "../../models/documents/placement.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
-import { mergeParts } from "../../mql/divided/merge-parts.ts";
+import { mergeShardResults } from "../../mql/divided/merge-parts.ts";
 import { ShardKey } from "../../mql/divided/shard-key.ts";
 import { splitFind } from "../../mql/divided/split-find.ts";
 import type { SplitFind } from "../../mql/divided/split-find.ts";
@@ -97,7 +97,7 @@ export class DividedReads {
   }
 
   scan(target: BucketTarget, request: ScanRequest): Promise<DocumentCursor> {
-    const merge: SplitFind["merge"] = (parts) => mergeParts(parts, {});
+    const merge: SplitFind["merge"] = (parts) => mergeShardResults(parts, {});
     return this.#open(target, { name: "scan", request }, { ...request, merge });
   }
 

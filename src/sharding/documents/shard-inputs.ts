@@ -5,7 +5,7 @@
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { RemoteQueryInputs } from "../../engine/documents/step-reader.ts";
-import type { Steps, Working } from "../../mql/steps.ts";
+import type { Steps, Pausable } from "../../mql/steps.ts";
 
 /** The size of the first read, which fits in the batch that arrived with the cursor. */
 const FIRST_DOCUMENTS = 100;
@@ -42,7 +42,7 @@ export class ShardInputs implements RemoteQueryInputs {
    * Pauses the pipeline until `work` has finished. The work starts after the current time slice, so
    * that readers are never nested.
    */
-  *wait<T>(work: () => MaybePromise<T>): Working<T> {
+  *wait<T>(work: () => MaybePromise<T>): Pausable<T> {
     const outcomes: PromiseSettledResult<T>[] = [];
     this.awaited = Promise.allSettled([Promise.resolve().then(work)]).then(([outcome]) => {
       this.awaited = undefined;

@@ -36,11 +36,11 @@ import {
   shardOfSlot,
 } from "../../models/documents/placement.ts";
 import type { Layout } from "../../models/documents/placement.ts";
-import { mergeParts } from "../../mql/divided/merge-parts.ts";
+import { mergeShardResults } from "../../mql/divided/merge-parts.ts";
 import { splitPipeline } from "../../mql/divided/split-pipeline.ts";
-import { filterOf } from "../../mql/filter/compile-filter.ts";
+import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
-import { bytesOf } from "../../mql/mql-document.ts";
+import { toEncoded } from "../../mql/mql-document.ts";
 import type { MqlDocument } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type {
@@ -49,7 +49,7 @@ import type {
   PipelineSources,
   VectorQuery,
 } from "../../mql/pipeline/pipeline.ts";
-import { matching } from "../../mql/pipeline/stages/match.ts";
+import { filterDocuments } from "../../mql/pipeline/stages/match.ts";
 import { scoredDocument } from "../../mql/pipeline/stages/vector-search.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { BucketRoutes } from "./bucket-routes.ts";
@@ -180,7 +180,7 @@ class CrossShardPipeline implements PipelineSources {
     if (this.#depth === VIEW_DEPTH_MAX) throw viewDepthError();
     const ofView = { ...request, pipeline: source.pipeline, depth: this.#depth + 1 };
     const all = this.#inputs.lazily(() => routePipeline(this.#host, context, ofView));
-    return eachBytes(matching(all, filterOf(node, environment)));
+    return eachBytes(filterDocuments(all, compileFilterNode(node, environment)));
   }
 
   *searchVectors(from: CollectionName, query: VectorQuery): Steps<BsonDocument> {
@@ -226,7 +226,7 @@ class CrossShardPipeline implements PipelineSources {
     const parts = await this.#inputs.open(
       await readPartsConsistently(routes, target, { shards, call }),
     );
-    return split?.merge(parts, this) ?? eachBytes(pipeline.run(mergeParts(parts, {}), this));
+    return split?.merge(parts, this) ?? eachBytes(pipeline.run(mergeShardResults(parts, {}), this));
   }
 
   async #mergeAll(results: DocumentCursor, end: PipelineEnd): Promise<DocumentCursor> {
@@ -280,5 +280,5 @@ function checkMergeFields(layout: Layout, { argument, into }: PipelineEnd): void
 }
 
 function* eachBytes(documents: Steps<MqlDocument>): Steps<Buffer> {
-  for (const document of documents) yield document && bytesOf(document);
+  for (const document of documents) yield document && toEncoded(document);
 }

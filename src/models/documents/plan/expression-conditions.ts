@@ -10,7 +10,7 @@ import { bsonTypes, isArray, isDocument, bsonTypeOf, undefinedValue } from "../.
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../../mql/expression/compile-expression.ts";
 import type { CompareOperator, FilterNode } from "../../../mql/filter/filter-node.ts";
-import { apart, TURN_WORK, unfinished } from "../../../mql/pauses.ts";
+import { runOutsideFrames, WORK_PER_SLICE, unfinished } from "../../../mql/pauses.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 
 const anything: FilterNode = { kind: "always" };
@@ -79,7 +79,10 @@ function constantOf(value: BsonValue, context: QueryContext): BsonValue | undefi
     const expression = compileExpression(value, context);
     if (!expression.isConstant) return undefined;
     // The planner cannot pause, so the evaluation gets a fixed work budget.
-    const result = apart(() => expression.evaluate(new Map(), context.variables), TURN_WORK);
+    const result = runOutsideFrames(
+      () => expression.evaluate(new Map(), context.variables),
+      WORK_PER_SLICE,
+    );
     return result === unfinished ? undefined : result;
   } catch (error) {
     // The filter will report the error if it evaluates this expression on a document.

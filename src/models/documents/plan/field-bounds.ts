@@ -8,7 +8,7 @@
 import type { Key } from "../../../base/key.ts";
 import { decodeOrderedKey } from "../../../bson/split-key.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { filterOf } from "../../../mql/filter/compile-filter.ts";
+import { compileFilterNode } from "../../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { IndexField } from "../bucket.ts";
@@ -138,7 +138,7 @@ export function keyTestOf(conditions: readonly Condition[]): ((key: Key) => bool
   return (key) => {
     const value = decodeOrderedKey(key);
     if (value === undefined) return true;
-    filter ??= filterOf(renamed({ kind: "and", filters }), { now: 0 });
+    filter ??= compileFilterNode(renamed({ kind: "and", filters }), { now: 0 });
     return filter.matches(encodeDocument(new Map([["value", value]])));
   };
 }

@@ -14,10 +14,10 @@ import {
 } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument, bsonTypeOf, undefinedValue } from "../../../bson/types.ts";
 import type { BsonRegex, BsonValue } from "../../../bson/types.ts";
-import { checkMarks, FOLDED_LENGTH_MAX } from "../../../mql/collation-limits.ts";
+import { checkCombiningMarks, FOLDED_LENGTH_MAX } from "../../../mql/collation-limits.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
-import { needsSteps } from "../../../mql/pipeline/group-key.ts";
+import { isSlowToCompare } from "../../../mql/pipeline/group-key.ts";
 import { FIELDS_BYTES_MAX } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import { keyPrefix } from "./key-prefix.ts";
@@ -111,7 +111,7 @@ function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | un
   let arePoints = true;
   let slowLength = 0;
   const keyOf = (value: BsonValue): Key => {
-    if (!needsSteps(value)) return orderedKey(value);
+    if (!isSlowToCompare(value)) return orderedKey(value);
     arePoints = false;
     return keyPrefix(value, FIELDS_BYTES_MAX);
   };
@@ -121,7 +121,7 @@ function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | un
       if (collation === undefined || typeof value !== "string") return undefined;
       // A collation key cannot be computed from a prefix of the string.
       if (value.length > FOLDED_LENGTH_MAX) return undefined;
-      checkMarks(value);
+      checkCombiningMarks(value);
       slowLength += value.length;
       keys.add(orderedKey(collation.foldText(value)));
       isExact = false;

@@ -8,8 +8,8 @@
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
-import { isNear, parseNear } from "../../../mql/filter/geo/near-distance.ts";
-import { pausing } from "../../../mql/pauses.ts";
+import { isNearCondition, parseNear } from "../../../mql/filter/geo/near-distance.ts";
+import { computeWithPauses } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { IndexRules } from "../bucket-rules.ts";
 import { idKeyOf } from "../bucket-writer.ts";
@@ -48,7 +48,9 @@ export function nearPlan(
   sourcesOf: (others: Wanted) => readonly Source[],
 ): NearPlan | undefined {
   const { conditions } = wanted;
-  const node = conditions.searches.find((each) => each.kind === "geo" && isNear(each.shape));
+  const node = conditions.searches.find(
+    (each) => each.kind === "geo" && isNearCondition(each.shape),
+  );
   if (node?.kind !== "geo") return undefined;
   const near = parseNear(node.shape);
   const plans = indexes.flatMap((rules) => {
@@ -106,13 +108,13 @@ export function* documentsByDistance(plan: NearPlan, host: NearHost): Steps<Buff
 function* after(last: Buffer | undefined, documents: Steps<Buffer>, filter: Filter): Steps<Buffer> {
   if (last === undefined) return yield* documents;
   const distanceOf = (document: Buffer): number => filter.distance?.(document) ?? 0;
-  const distance = yield* pausing(distanceOf, last);
+  const distance = yield* computeWithPauses(distanceOf, last);
   const idKey = idKeyOf(last);
   const isLater = (document: Buffer): boolean => {
     const own = distanceOf(document);
     return own > distance || (own === distance && idKeyOf(document) > idKey);
   };
   for (const document of documents) {
-    yield document && (yield* pausing(isLater, document)) ? document : undefined;
+    yield document && (yield* computeWithPauses(isLater, document)) ? document : undefined;
   }
 }

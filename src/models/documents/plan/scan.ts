@@ -7,7 +7,12 @@ import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import { countWorkForBytes } from "../../../base/work-meter.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
-import { attempt, isTurnDue, resumed, unfinished } from "../../../mql/pauses.ts";
+import {
+  tryWithoutPausing,
+  shouldPause,
+  computeInSlices,
+  unfinished,
+} from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import { viewForFilter } from "../query-views.ts";
 import type { FilteredRead } from "../query-views.ts";
@@ -78,9 +83,9 @@ export function examine(idKey: Key, { view, bucketId, filter, counts }: Scan): S
   counts.documents++;
   countWorkForBytes(value.length);
   const document = asBuffer(value);
-  const isMatch = filter === undefined || attempt(filter.matches, document);
+  const isMatch = filter === undefined || tryWithoutPausing(filter.matches, document);
   if (isMatch === unfinished) return ifMatching(document, must(filter));
-  if (isTurnDue()) return isMatch ? [undefined, document] : [undefined];
+  if (shouldPause()) return isMatch ? [undefined, document] : [undefined];
   return isMatch ? [document] : none;
 }
 
@@ -93,7 +98,7 @@ function* oneDocument(idKey: Key, scan: Scan): Steps<Buffer> {
 }
 
 function* ifMatching(document: Buffer, filter: Filter): Steps<Buffer> {
-  if (yield* resumed(filter.matches, document)) yield document;
+  if (yield* computeInSlices(filter.matches, document)) yield document;
 }
 
 function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
@@ -106,8 +111,8 @@ function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
   const where = (value: Uint8Array): boolean => {
     counts.documents++;
     countWorkForBytes(value.length);
-    const isMatch = filter === undefined || attempt(filter.matches, asBuffer(value));
-    isPauseDue = ++steps % STEP_ROWS === 0 || isTurnDue();
+    const isMatch = filter === undefined || tryWithoutPausing(filter.matches, asBuffer(value));
+    isPauseDue = ++steps % STEP_ROWS === 0 || shouldPause();
     outcome = isMatch !== false || isPauseDue ? isMatch : undefined;
     return outcome !== undefined;
   };
@@ -117,7 +122,7 @@ function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
     for (const [, value] of rowsIn(path, span, scan)) {
       if (outcome === undefined) where(value);
       const document = asBuffer(value);
-      if (outcome === unfinished) outcome = yield* resumed(must(filter).matches, document);
+      if (outcome === unfinished) outcome = yield* computeInSlices(must(filter).matches, document);
       if (isPauseDue) yield undefined;
       if (outcome === true) yield document;
       outcome = undefined;

@@ -12,9 +12,9 @@ import type { BsonDocument } from "../../../bson/types.ts";
 import { CELLS_MAX } from "../../../mql/filter/geo/cell-space.ts";
 import type { CellId, CellSpace } from "../../../mql/filter/geo/cell-space.ts";
 import { boxAround, geoCondition } from "../../../mql/filter/geo/geo-test.ts";
-import type { Area } from "../../../mql/filter/geo/geo-test.ts";
-import { isNear, parseNear } from "../../../mql/filter/geo/near-distance.ts";
-import { placeFinder } from "../../../mql/filter/geo/nearest-place.ts";
+import type { QueryArea } from "../../../mql/filter/geo/geo-test.ts";
+import { isNearCondition, parseNear } from "../../../mql/filter/geo/near-distance.ts";
+import { locationFinder } from "../../../mql/filter/geo/nearest-place.ts";
 import { PlaneCells } from "../../../mql/filter/geo/plane-cells.ts";
 import { SphereCells } from "../../../mql/filter/geo/sphere-cells.ts";
 import { loadS2 } from "../../../mql/filter/search-packages.ts";
@@ -41,7 +41,7 @@ export interface GeoField {
   readonly kind: "2d" | "2dsphere";
   readonly space: CellSpace;
   readonly head: Key;
-  readonly placesOf: ReturnType<typeof placeFinder>;
+  readonly placesOf: ReturnType<typeof locationFinder>;
 }
 
 export class GeoKeys {
@@ -54,7 +54,7 @@ export class GeoKeys {
     const fields = geoIndexesOf(index);
     this.fields = fields.map(({ path, kind }, at) => {
       const space = kind === "2d" ? new PlaneCells(planeInterval(index.others)) : new SphereCells();
-      return { path, kind, space, head: keyU8(at), placesOf: placeFinder(path) };
+      return { path, kind, space, head: keyU8(at), placesOf: locationFinder(path) };
     });
     const prefix = fields[0]?.prefix ?? [];
     this.#groups = new EntryGroups(prefix);
@@ -105,8 +105,8 @@ export class GeoKeys {
   }
 }
 
-function areaOf(shape: BsonDocument): Area | undefined {
-  if (!isNear(shape)) return geoCondition(shape).area;
+function areaOf(shape: BsonDocument): QueryArea | undefined {
+  if (!isNearCondition(shape)) return geoCondition(shape).area;
   const { origin, most } = parseNear(shape);
   if (!Number.isFinite(most)) return undefined;
   if (origin.kind === "plane") return boxAround(origin.center, most);

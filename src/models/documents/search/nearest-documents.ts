@@ -9,10 +9,10 @@
  */
 import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
-import type { CellId, Reach } from "../../../mql/filter/geo/cell-space.ts";
-import type { Near } from "../../../mql/filter/geo/near-distance.ts";
+import type { CellId, DistanceBounds } from "../../../mql/filter/geo/cell-space.ts";
+import type { NearCondition } from "../../../mql/filter/geo/near-distance.ts";
 import { loadS2 } from "../../../mql/filter/search-packages.ts";
-import { pausing } from "../../../mql/pauses.ts";
+import { computeWithPauses } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { documentAt } from "../bucket-writer.ts";
@@ -28,8 +28,8 @@ export interface NearSearch {
   readonly field: GeoField;
   /** The row key prefixes to search. The cell id follows each prefix. */
   readonly heads: readonly Key[];
-  readonly near: Near;
-  readonly reach: (cell: CellId) => Reach;
+  readonly near: NearCondition;
+  readonly reach: (cell: CellId) => DistanceBounds;
 }
 
 export interface NearScan {
@@ -111,7 +111,7 @@ class NearReader {
       this.#seen.add(key);
     }
     for (const document of examine(key)) {
-      const distance = document && (yield* pausing(distanceOf, document));
+      const distance = document && (yield* computeWithPauses(distanceOf, document));
       if (distance === undefined) yield undefined;
       else this.#heap.push({ distance, key, cell: undefined });
     }

@@ -9,7 +9,7 @@
 import type { Key } from "../../../base/key.ts";
 import { keyBytes } from "../../../base/key.ts";
 import type { TextIndex } from "../../../mql/filter/text/text-index.ts";
-import { textSearch } from "../../../mql/filter/text/text-search.ts";
+import { compileTextSearch } from "../../../mql/filter/text/text-search.ts";
 import type { Index } from "../bucket.ts";
 import { rangeOf } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
@@ -55,7 +55,7 @@ export class TextKeys {
     const node = conditions.conjuncts.find((each) => each.kind === "text");
     const groups = node && this.#groups.groupsFor(conditions);
     if (node === undefined || groups === undefined) return undefined;
-    const keys = termKeys([TOO_MANY, ...textSearch(node.search, this.#texts).terms]);
+    const keys = termKeys([TOO_MANY, ...compileTextSearch(node.search, this.#texts).terms]);
     return groups
       .flatMap((group) => keys.map((key) => group + key))
       .sort()

@@ -16,8 +16,8 @@ import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
 import { countWorkForBytes } from "../../../base/work-meter.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
-import type { Steps, Working } from "../../../mql/steps.ts";
-import { floatsIn } from "../../../mql/vector-value.ts";
+import type { Steps, Pausable } from "../../../mql/steps.ts";
+import { decodeFloat32s } from "../../../mql/vector-value.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { documentAt, idKeyOf } from "../bucket-writer.ts";
 import { figuresOf } from "../figures.ts";
@@ -148,7 +148,7 @@ function readsAll(plan: ReadPlan): boolean {
 /** Implements pre-filtering: it scores only the candidates of the filter's plan. */
 class FilterSearch {
   readonly best: Best<Key>;
-  readonly steps: Working<void>;
+  readonly steps: Pausable<void>;
   /** The cost spent so far, in the units of `costs`. */
   cost = 0;
   readonly #search: VectorSearch;
@@ -164,7 +164,7 @@ class FilterSearch {
   }
 
   /** Scores each candidate first, and reads its document only if the score is high enough. */
-  *#byIds(source: Source): Working<void> {
+  *#byIds(source: Source): Pausable<void> {
     for (const idKey of idKeysOf(source, this.#scan)) {
       this.cost += costs.row;
       const score = idKey === undefined ? undefined : this.#scoreOf(this.#rowOf(idKey));
@@ -176,7 +176,7 @@ class FilterSearch {
     }
   }
 
-  *#byDocuments(): Working<void> {
+  *#byDocuments(): Pausable<void> {
     const { plan, hasRows, definition } = this.#search;
     const lenient = { ...definition, skipsInvalid: true };
     for (const document of documentsOf(plan, this.#scan)) {
@@ -192,7 +192,7 @@ class FilterSearch {
 
   #rowOf(idKey: Key): Float32Array | undefined {
     const row = this.#scan.view.get(vectorsHead(this.#search.indexId) + idKey);
-    return row && floatsIn(row);
+    return row && decodeFloat32s(row);
   }
 
   /** Returns the vector's score, or undefined if it is too low for the results. */

@@ -8,7 +8,7 @@ import { bsonTypes } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
-import { numberOf, vectorOfValue } from "../../../mql/vector-value.ts";
+import { toPlainNumber, vectorOfValue } from "../../../mql/vector-value.ts";
 import type { Index } from "../bucket.ts";
 import { prepared, vectorDistances } from "./distance.ts";
 import type { VectorDistance } from "./distance.ts";
@@ -132,7 +132,7 @@ function vectorOf(value: RawValue): Float32Array | undefined {
     const number =
       elements.type === bsonTypes.double
         ? elements.bytes.readDoubleLE(elements.at)
-        : numberOf(elements.value);
+        : toPlainNumber(elements.value);
     if (number === undefined) return undefined;
     numbers.push(number);
   }

@@ -1,9 +1,9 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("accumulators used as expressions take their operands, or the elements of a single array", () => {
   const document = '{"a": [1, 2, "x", null, 6], "b": 3}';
-  checkCases([
+  checkExpressionCases([
     ['{"$sum": "$a"}', document, "9"],
     ['{"$sum": ["$a", "$b"]}', document, "3"],
     ['{"$sum": "$b"}', document, "3"],

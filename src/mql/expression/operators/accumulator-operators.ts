@@ -6,17 +6,17 @@ import { must } from "../../../base/assert.ts";
 import { countWork } from "../../../base/work-meter.ts";
 import { isArray } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { eachIndex, finished, isTurnDue } from "../../pauses.ts";
-import type { Working } from "../../steps.ts";
+import { interruptibleLoop, finishInterruptibly, shouldPause } from "../../pauses.ts";
+import type { Pausable } from "../../steps.ts";
 import type { Expression } from "../expression.ts";
-import { combined, variadic } from "../operator.ts";
-import type { Call, Operator, Operators } from "../operator.ts";
-import { Percentile, percentileRule } from "../percentile.ts";
-import type { Value } from "../scope.ts";
-import { addOrSteps, valueAccumulators } from "../value-accumulators.ts";
+import { compositeExpression, variadicOperator } from "../operator.ts";
+import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
+import { PercentileAccumulator, parsePercentileSpec } from "../percentile.ts";
+import type { MaybeValue } from "../scope.ts";
+import { addOrReturnSteps, valueAccumulators } from "../value-accumulators.ts";
 import type { ValueAccumulator } from "../value-accumulators.ts";
 
-export const accumulatorOperators: Operators = {
+export const accumulatorOperators: OperatorTable = {
   $sum: accumulating("$sum"),
   $avg: accumulating("$avg"),
   $min: accumulating("$min"),
@@ -28,47 +28,50 @@ export const accumulatorOperators: Operators = {
 };
 
 function accumulating(name: string): Operator {
-  return variadic((values, { scope }) => {
+  return variadicOperator((values, { scope }) => {
     const accumulator = must(valueAccumulators.get(name))(scope.query.collation);
     const [only] = values;
-    const elements: readonly Value[] = values.length === 1 && isArray(only) ? only : values;
+    const elements: readonly MaybeValue[] = values.length === 1 && isArray(only) ? only : values;
     scope.work.countCopies(elements.length);
     return accumulated(accumulator, elements);
   });
 }
 
-function compilePercentile(argument: BsonValue, { name, scope }: Call): Expression {
-  const rule = percentileRule(name, argument, scope);
+function compilePercentile(argument: BsonValue, { name, scope }: OperatorCall): Expression {
+  const rule = parsePercentileSpec(name, argument, scope);
   const input = scope.compile(rule.input);
-  return combined([input], (document, variables) => {
+  return compositeExpression([input], (document, variables) => {
     const value = input.evaluate(document, variables);
     const elements = isArray(value) ? value : [value];
     scope.work.count(elements.length);
-    return accumulated(new Percentile(rule), elements);
+    return accumulated(new PercentileAccumulator(rule), elements);
   });
 }
 
 /** Lists up to this length are accumulated in a plain loop that cannot pause. */
 const SHORT_LENGTH = 64;
 
-function accumulated(accumulator: ValueAccumulator, elements: readonly Value[]): Value {
+function accumulated(accumulator: ValueAccumulator, elements: readonly MaybeValue[]): MaybeValue {
   if (accumulator.addInSteps !== undefined && elements.some((each) => typeof each !== "number")) {
-    return finished(accumulatedInSteps(accumulator, elements));
+    return finishInterruptibly(accumulatedInSteps(accumulator, elements));
   }
   if (elements.length > SHORT_LENGTH) {
     const add = (at: number): void => accumulator.add(elements[at]);
-    return eachIndex(elements.length, add, () => accumulator.result());
+    return interruptibleLoop(elements.length, add, () => accumulator.result());
   }
   countWork(elements.length);
   for (const element of elements) accumulator.add(element);
   return accumulator.result();
 }
 
-function* accumulatedInSteps(accumulator: ValueAccumulator, all: readonly Value[]): Working<Value> {
+function* accumulatedInSteps(
+  accumulator: ValueAccumulator,
+  all: readonly MaybeValue[],
+): Pausable<MaybeValue> {
   for (const element of all) {
-    const steps = addOrSteps(accumulator, element);
+    const steps = addOrReturnSteps(accumulator, element);
     if (steps !== undefined) yield* steps;
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
   return accumulator.result();
 }

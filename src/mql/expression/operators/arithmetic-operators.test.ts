@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("$add, $subtract and $multiply have the widest type of their operands", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$add": []}', "{}", "0"],
     ['{"$add": ["$a", 1]}', '{"a": 2147483647}', '{"$numberLong": "2147483648"}'],
     ['{"$add": ["$a", 1, -1]}', '{"a": 2147483647}', "2147483647"],
@@ -20,7 +20,7 @@ test("$add, $subtract and $multiply have the widest type of their operands", () 
 
 test("$add and $subtract take dates", () => {
   const dates = '{"t": {"$date": "2024-01-01T00:00:00Z"}, "u": {"$date": "2024-01-01T00:00:05Z"}}';
-  checkCases([
+  checkExpressionCases([
     ['{"$add": ["$t", 5000]}', dates, '{"$date": "2024-01-01T00:00:05Z"}'],
     ['{"$subtract": ["$u", 5000.4]}', dates, '{"$date": "2024-01-01T00:00:00Z"}'],
     ['{"$subtract": ["$u", "$t"]}', dates, '{"$numberLong": "5000"}'],
@@ -31,7 +31,7 @@ test("$add and $subtract take dates", () => {
 });
 
 test("$divide makes doubles, and $mod keeps integers", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$divide": [6, 2]}', "{}", "3.0"],
     ['{"$divide": [7, 2]}', "{}", "3.5"],
     ['{"$mod": [-7, 3]}', "{}", "-1"],
@@ -46,7 +46,7 @@ test("$divide makes doubles, and $mod keeps integers", () => {
 });
 
 test("rounding operators keep the type", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$round": [2.5]}', "{}", "2.0"],
     ['{"$round": [3.5, 0]}', "{}", "4.0"],
     ['{"$round": [1250, -2]}', "{}", "1200"],

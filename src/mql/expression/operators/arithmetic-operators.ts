@@ -19,31 +19,31 @@ import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { BsonDate, Decimal128, Double, isNumeric, typeName } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
-import { binary, unary, variadic } from "../operator.ts";
-import type { Operator, Operators } from "../operator.ts";
+import { binaryOperator, unaryOperator, variadicOperator } from "../operator.ts";
+import type { Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
+import type { MaybeValue } from "../scope.ts";
 
-export const arithmeticOperators: Operators = {
-  $add: variadic(sum),
-  $subtract: binary(difference),
-  $multiply: variadic(product),
-  $divide: binary(quotient),
-  $mod: binary(remainder),
-  $abs: numeric((value) => {
+export const arithmeticOperators: OperatorTable = {
+  $add: variadicOperator(sum),
+  $subtract: binaryOperator(difference),
+  $multiply: variadicOperator(product),
+  $divide: binaryOperator(quotient),
+  $mod: binaryOperator(remainder),
+  $abs: numericOperator((value) => {
     const result = absolute(value);
     if (result === undefined) throw mqlError(28680, "can't take $abs of long long min");
     return result;
   }),
-  $ceil: numeric((value) => round(value, "ceil") ?? value),
-  $floor: numeric((value) => round(value, "floor") ?? value),
+  $ceil: numericOperator((value) => round(value, "ceil") ?? value),
+  $floor: numericOperator((value) => round(value, "floor") ?? value),
   $round: rounding("even"),
   $trunc: rounding("cut"),
 };
 
 /** Declares an operator on one number. It returns null for a null or missing operand. */
-export function numeric(apply: (value: BsonNumber) => BsonNumber): Operator {
-  return unary((value, { name }) => {
+export function numericOperator(apply: (value: BsonNumber) => BsonNumber): Operator {
+  return unaryOperator((value, { name }) => {
     if (isNumeric(value)) return apply(value);
     if (isNullish(value)) return null;
     throw mqlError(28765, `${name} only supports numeric types, not ${typeName(value)}`);
@@ -59,7 +59,7 @@ function dateAt(ms: number, name: string): BsonDate {
   throw mqlError("Overflow", `date overflow in ${name}`);
 }
 
-function sum(values: readonly Value[]): Value {
+function sum(values: readonly MaybeValue[]): MaybeValue {
   let total: BsonNumber = 0;
   let hasDate = false;
   let isShort = true;
@@ -86,7 +86,7 @@ function roundedDouble(value: BsonNumber): number {
   return toDouble(round(value, "even") ?? value);
 }
 
-function difference(a: Value, b: Value): Value {
+function difference(a: MaybeValue, b: MaybeValue): MaybeValue {
   if (isNullish(a) || isNullish(b)) return null;
   if (isNumeric(a) && isNumeric(b)) return subtract(a, b);
   if (a instanceof BsonDate) {
@@ -96,7 +96,7 @@ function difference(a: Value, b: Value): Value {
   throw mqlError("TypeMismatch", `can't $subtract ${typeName(b)} from ${typeName(a)}`);
 }
 
-function product(values: readonly Value[]): Value {
+function product(values: readonly MaybeValue[]): MaybeValue {
   let total: BsonNumber = 1;
   let isShort = true;
   for (const value of values) {
@@ -111,7 +111,7 @@ function product(values: readonly Value[]): Value {
   return isShort && typeof total === "bigint" ? narrowestInteger(total) : total;
 }
 
-function quotient(a: Value, b: Value): Value {
+function quotient(a: MaybeValue, b: MaybeValue): MaybeValue {
   if (isNumeric(a) && isNumeric(b)) {
     if (isZero(b)) throw mqlError("BadValue", "can't $divide by zero");
     return divide(a, b);
@@ -121,7 +121,7 @@ function quotient(a: Value, b: Value): Value {
   throw mqlError("TypeMismatch", `$divide only supports numeric types, not ${types}`);
 }
 
-function remainder(a: Value, b: Value): Value {
+function remainder(a: MaybeValue, b: MaybeValue): MaybeValue {
   if (isNumeric(a) && isNumeric(b)) {
     // An integer dividend keeps its type if the divisor is a double with a 32-bit integer value.
     if (!isZero(b)) return modulo(a, isInteger(a) && b instanceof Double ? b.value : b);
@@ -138,7 +138,7 @@ const PLACES_MAX = 100;
 
 /** Declares $round or $trunc, whose operands are [value, places]. */
 function rounding(mode: "even" | "cut"): Operator {
-  return variadic(
+  return variadicOperator(
     (values, { name }) => {
       const [value, places] = values.length === 1 ? [values[0], 0] : values;
       if (isNullish(value) || isNullish(places)) return null;

@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("$arrayElemAt, $first, $last and $slice count from both ends", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$arrayElemAt": [[1, 2, 3], -1]}', "{}", "3"],
     ['{"$arrayElemAt": ["$a", 1.0]}', '{"a": [1, "x"]}', '"x"'],
     ['{"$arrayElemAt": ["$a", 5]}', '{"a": [1]}', "missing"],
@@ -21,7 +21,7 @@ test("$arrayElemAt, $first, $last and $slice count from both ends", () => {
 });
 
 test("$in, $indexOfArray, $size and $isArray", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$in": [2.0, [1, 2]]}', "{}", "true"],
     ['{"$in": ["$nope", [null]]}', "{}", "false"],
     ['{"$in": [1, 1]}', "{}", "40081 $in requires an array as a second argument, found: int"],
@@ -41,7 +41,7 @@ test("$in, $indexOfArray, $size and $isArray", () => {
 });
 
 test("$range, $reverseArray and $concatArrays make arrays", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$range": [0, 10, 3]}', "{}", "[0, 3, 6, 9]"],
     ['{"$range": [3, 0, -1]}', "{}", "[3, 2, 1]"],
     ['{"$range": [0, 10, -1]}', "{}", "[]"],
@@ -65,7 +65,7 @@ test("$range, $reverseArray and $concatArrays make arrays", () => {
 
 test("$arrayToObject and $objectToArray are inverses", () => {
   const pairs = '[{"k": "a", "v": 1}, {"k": "b", "v": null}]';
-  checkCases([
+  checkExpressionCases([
     ['{"$objectToArray": "$x"}', '{"x": {"a": 1, "b": null}}', pairs],
     ['{"$arrayToObject": "$x"}', `{"x": ${pairs}}`, '{"a": 1, "b": null}'],
     ['{"$arrayToObject": {"$literal": [["a", 1], ["a", 2]]}}', "{}", '{"a": 2}'],

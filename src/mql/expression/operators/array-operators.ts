@@ -3,27 +3,33 @@ import { countWork } from "../../../base/work-meter.ts";
 import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { eachIndex, keepBytes } from "../../pauses.ts";
+import { interruptibleLoop, trackRetainedBytes } from "../../pauses.ts";
 import { showValue } from "../../show-value.ts";
 import type { Expression } from "../expression.ts";
-import { binary, combined, operandsOf, unary, variadic } from "../operator.ts";
-import type { Call, Operators } from "../operator.ts";
+import {
+  binaryOperator,
+  compositeExpression,
+  compileOperands,
+  unaryOperator,
+  variadicOperator,
+} from "../operator.ts";
+import type { OperatorCall, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
+import type { MaybeValue } from "../scope.ts";
 import { int32Of } from "../whole-argument.ts";
-import { checkElements } from "../work.ts";
+import { checkElementCount } from "../work.ts";
 
 /** Arrays up to this length are searched in a plain loop that cannot pause. */
 const SHORT_LENGTH = 64;
 /** The estimated memory use of a document with two fields. */
 const ENTRY_BYTES = 200;
 
-export const arrayOperators: Operators = {
-  $arrayElemAt: binary(elementAt),
-  $first: unary((value, call) => endOf(value, call, 0)),
-  $last: unary((value, call) => endOf(value, call, -1)),
-  $concatArrays: variadic(concatenated),
-  $in: binary((value, array, { scope }) => {
+export const arrayOperators: OperatorTable = {
+  $arrayElemAt: binaryOperator(elementAt),
+  $first: unaryOperator((value, call) => endOf(value, call, 0)),
+  $last: unaryOperator((value, call) => endOf(value, call, -1)),
+  $concatArrays: variadicOperator(concatArrays),
+  $in: binaryOperator((value, array, { scope }) => {
     if (!isArray(array)) {
       throw mqlError(
         40081,
@@ -31,19 +37,19 @@ export const arrayOperators: Operators = {
       );
     }
     scope.work.countCopies(array.length);
-    const isSame = (element: Value): boolean => scope.compare(value, element) === 0;
+    const isSame = (element: MaybeValue): boolean => scope.compare(value, element) === 0;
     if (array.length <= SHORT_LENGTH) return array.some(isSame);
     let isFound = false;
-    return eachIndex(
+    return interruptibleLoop(
       array.length,
       (at) => (isFound = isSame(array[at])),
       () => isFound,
     );
   }),
-  $indexOfArray: variadic(indexOf, { min: 2, max: 4 }),
-  $isArray: unary((value) => isArray(value)),
-  $range: variadic(range, { min: 2, max: 3 }),
-  $reverseArray: unary((value, { scope }) => {
+  $indexOfArray: variadicOperator(indexOf, { min: 2, max: 4 }),
+  $isArray: unaryOperator((value) => isArray(value)),
+  $range: variadicOperator(range, { min: 2, max: 3 }),
+  $reverseArray: unaryOperator((value, { scope }) => {
     if (isNullish(value)) return null;
     if (!isArray(value)) {
       const text = "The argument to $reverseArray must be an array, but was of type";
@@ -53,9 +59,9 @@ export const arrayOperators: Operators = {
     return value.toReversed();
   }),
   $size: compileSize,
-  $slice: variadic(slice, { min: 2, max: 3 }),
-  $arrayToObject: unary(toObject),
-  $objectToArray: unary((value) => {
+  $slice: variadicOperator(slice, { min: 2, max: 3 }),
+  $arrayToObject: unaryOperator(toObject),
+  $objectToArray: unaryOperator((value) => {
     if (isNullish(value)) return null;
     if (!isDocument(value)) {
       throw mqlError(40390, `$objectToArray requires a document input, found: ${typeName(value)}`);
@@ -66,16 +72,16 @@ export const arrayOperators: Operators = {
       const [k, v] = fields.next().value as Entry;
       entries.push(new Map<string, BsonValue>().set("k", k).set("v", v));
       countWork(4);
-      keepBytes(ENTRY_BYTES);
+      trackRetainedBytes(ENTRY_BYTES);
     };
-    return eachIndex(value.size, visit, () => entries);
+    return interruptibleLoop(value.size, visit, () => entries);
   }),
 };
 
-function compileSize(argument: BsonValue, call: Call): Expression {
-  const operands = operandsOf(argument, call, { min: 1, max: 1 });
+function compileSize(argument: BsonValue, call: OperatorCall): Expression {
+  const operands = compileOperands(argument, call, { min: 1, max: 1 });
   const [operand] = operands as [Expression];
-  return combined(operands, (document, variables) => {
+  return compositeExpression(operands, (document, variables) => {
     const length = operand.lengthIn?.(document);
     if (length !== undefined) return length;
     const value = operand.evaluate(document, variables);
@@ -85,7 +91,7 @@ function compileSize(argument: BsonValue, call: Call): Expression {
   });
 }
 
-function elementAt(array: Value, position: Value): Value {
+function elementAt(array: MaybeValue, position: MaybeValue): MaybeValue {
   if (isNullish(array) || isNullish(position)) return null;
   if (!isArray(array)) {
     const text = "$arrayElemAt's first argument must be an array, but is";
@@ -103,13 +109,16 @@ function elementAt(array: Value, position: Value): Value {
   return array.at(at);
 }
 
-function endOf(value: Value, { name }: Call, at: 0 | -1): Value {
+function endOf(value: MaybeValue, { name }: OperatorCall, at: 0 | -1): MaybeValue {
   if (isNullish(value)) return null;
   if (isArray(value)) return value.at(at);
   throw mqlError(28689, `${name}'s argument must be an array, but is ${typeName(value)}`);
 }
 
-export function concatenated(values: readonly Value[], { name, scope }: Call): Value {
+export function concatArrays(
+  values: readonly MaybeValue[],
+  { name, scope }: OperatorCall,
+): MaybeValue {
   let length = 0;
   for (const value of values) {
     if (isNullish(value)) return null;
@@ -118,14 +127,17 @@ export function concatenated(values: readonly Value[], { name, scope }: Call): V
     }
     length += value.length;
   }
-  checkElements(length, name);
+  checkElementCount(length, name);
   scope.work.countCopies(length);
   // concat() is many times faster than flat(), but the number of its arguments is limited.
   const arrays = values as BsonArray[];
   return arrays.length > SHORT_LENGTH ? arrays.flat() : ([] as BsonValue[]).concat(...arrays);
 }
 
-function indexOf([array, wanted, ...bounds]: readonly Value[], { scope }: Call): Value {
+function indexOf(
+  [array, wanted, ...bounds]: readonly MaybeValue[],
+  { scope }: OperatorCall,
+): MaybeValue {
   if (isNullish(array)) return null;
   if (!isArray(array)) {
     const text = "$indexOfArray requires an array as a first argument, found";
@@ -138,12 +150,12 @@ function indexOf([array, wanted, ...bounds]: readonly Value[], { scope }: Call):
     if (scope.compare(array[start + at], wanted) === 0) found = start + at;
     return found >= 0;
   };
-  return eachIndex(Math.min(end, array.length) - start, visit, () => found);
+  return interruptibleLoop(Math.min(end, array.length) - start, visit, () => found);
 }
 
 /** Validates the optional start and end indexes of $indexOfArray, $indexOfBytes and $indexOfCP. */
 export function searchBounds(
-  bounds: readonly Value[],
+  bounds: readonly MaybeValue[],
   name: string,
 ): readonly [start: number, end: number] {
   const [start = 0, end = Number.POSITIVE_INFINITY] = bounds.map((bound, position) => {
@@ -159,16 +171,16 @@ export function searchBounds(
   return [start, end];
 }
 
-function range(values: readonly Value[], { name, scope }: Call): Value {
+function range(values: readonly MaybeValue[], { name, scope }: OperatorCall): MaybeValue {
   const start = rangePart(values[0], "starting", 34443);
   const end = rangePart(values[1], "ending", 34445);
   const step = values.length < 3 ? 1 : rangePart(values[2], "step", 34447);
   if (step === 0) throw mqlError(34449, "$range requires a non-zero step value");
   const length = Math.max(0, Math.ceil((end - start) / step));
-  checkElements(length, name);
+  checkElementCount(length, name);
   scope.work.countCopies(length);
   const numbers: number[] = [];
-  return eachIndex(
+  return interruptibleLoop(
     length,
     (at) => void numbers.push(start + at * step),
     () => numbers,
@@ -179,7 +191,7 @@ function range(values: readonly Value[], { name, scope }: Call): Value {
  * Validates an operand of $range. The error code is `code` for a non-number, and `code + 1` for a
  * number that is not a 32-bit integer.
  */
-function rangePart(value: Value, which: string, code: number): number {
+function rangePart(value: MaybeValue, which: string, code: number): number {
   const part = int32Of(value);
   if (part !== undefined) return part;
   const article = which === "ending" ? "an" : "a";
@@ -191,7 +203,7 @@ function rangePart(value: Value, which: string, code: number): number {
   throw mqlError(code + 1, `${text} 32-bit integer, found value: ${showValue(value)}`);
 }
 
-function slice(values: readonly Value[], { scope }: Call): Value {
+function slice(values: readonly MaybeValue[], { scope }: OperatorCall): MaybeValue {
   if (values.some(isNullish)) return null;
   const [array] = values;
   if (!isArray(array)) {
@@ -207,7 +219,7 @@ function slice(values: readonly Value[], { scope }: Call): Value {
   return array.slice(start, start + count);
 }
 
-function slicePart(value: Value, which: string, code: number): number {
+function slicePart(value: MaybeValue, which: string, code: number): number {
   const part = int32Of(value);
   if (part !== undefined) return part;
   if (!isNumeric(value)) {
@@ -218,7 +230,7 @@ function slicePart(value: Value, which: string, code: number): number {
   throw mqlError(code + 1, `${text}: ${showValue(value)}`);
 }
 
-function toObject(array: Value): Value {
+function toObject(array: MaybeValue): MaybeValue {
   if (isNullish(array)) return null;
   if (!isArray(array)) {
     throw mqlError(40386, `$arrayToObject requires an array input, found: ${typeName(array)}`);
@@ -237,7 +249,7 @@ function toObject(array: Value): Value {
     result.set(key, value);
     countWork(4 + (key.length >> 5));
   };
-  return eachIndex(array.length, visit, () => result);
+  return interruptibleLoop(array.length, visit, () => result);
 }
 
 type Entry = readonly [key: string, value: BsonValue];

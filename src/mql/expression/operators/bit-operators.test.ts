@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("bitwise operators return the wider integer type", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$bitAnd": [6, 3]}', "{}", "2"],
     ['{"$bitAnd": []}', "{}", "-1"],
     ['{"$bitOr": [6, {"$numberLong": "1"}]}', "{}", '{"$numberLong": "7"}'],

@@ -2,16 +2,16 @@
 import { isInteger } from "../../../bson/arithmetic.ts";
 import { isNumeric, typeName } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { unary, variadic } from "../operator.ts";
-import type { Operator, Operators } from "../operator.ts";
+import { unaryOperator, variadicOperator } from "../operator.ts";
+import type { Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
+import type { MaybeValue } from "../scope.ts";
 
-export const bitOperators: Operators = {
+export const bitOperators: OperatorTable = {
   $bitAnd: combining(-1, (a, b) => a & b),
   $bitOr: combining(0, (a, b) => a | b),
   $bitXor: combining(0, (a, b) => a ^ b),
-  $bitNot: unary((value) => {
+  $bitNot: unaryOperator((value) => {
     if (isNullish(value)) return null;
     const whole = integerOf(value);
     if (whole === undefined) {
@@ -22,7 +22,7 @@ export const bitOperators: Operators = {
   }),
 };
 
-function integerOf(value: Value): number | bigint | undefined {
+function integerOf(value: MaybeValue): number | bigint | undefined {
   return isNumeric(value) && isInteger(value) ? value : undefined;
 }
 
@@ -31,7 +31,7 @@ function integerOf(value: Value): number | bigint | undefined {
  * otherwise.
  */
 function combining(none: number, combine: (a: bigint, b: bigint) => bigint): Operator {
-  return variadic((values, { name }) => {
+  return variadicOperator((values, { name }) => {
     let result = BigInt(none);
     let isLong = false;
     for (const value of values) {

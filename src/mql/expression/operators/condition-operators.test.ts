@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("comparisons work across types, and a missing value sorts before null", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$eq": ["$nope", null]}', "{}", "false"],
     ['{"$lt": ["$nope", null]}', "{}", "true"],
     ['{"$gt": ["a", 5]}', "{}", "true"],
@@ -16,7 +16,7 @@ test("comparisons work across types, and a missing value sorts before null", () 
 });
 
 test("$and, $or and $not treat null, missing and zero as false", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$and": []}', "{}", "true"],
     ['{"$or": []}', "{}", "false"],
     ['{"$and": ["", [], {}, "$a"]}', '{"a": 0.5}', "true"],
@@ -30,7 +30,7 @@ test("$and, $or and $not treat null, missing and zero as false", () => {
 
 test("$cond, $switch and $ifNull evaluate only what they return", () => {
   const wrong = '{"$divide": [1, 0]}';
-  checkCases([
+  checkExpressionCases([
     [`{"$cond": [true, 1, ${wrong}]}`, "{}", "1"],
     [`{"$cond": {"if": "$a", "then": ${wrong}, "else": "no"}}`, "{}", '"no"'],
     ['{"$cond": [true, "$nope", 1]}', "{}", "missing"],
@@ -55,7 +55,7 @@ test("$cond, $switch and $ifNull evaluate only what they return", () => {
 });
 
 test("$let defines variables for one expression", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$let": {"vars": {"x": "$a", "y": 2}, "in": {"$add": ["$$x", "$$y"]}}}', '{"a": 1}', "3"],
     ['{"$let": {"vars": {"x": "$a"}, "in": "$$x.b"}}', '{"a": [{"b": 1}, {"b": 2}]}', "[1, 2]"],
     ['{"$let": {"vars": {"CURRENT": "$a"}, "in": "$b"}}', '{"a": {"b": 7}}', "7"],

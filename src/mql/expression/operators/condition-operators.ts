@@ -5,21 +5,21 @@ import { isZero } from "../../../bson/arithmetic.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { Expression } from "../expression.ts";
 import {
-  binary,
-  combined,
-  constant,
-  fieldsOf,
-  operandsOf,
-  parametersOf,
-  unary,
+  binaryOperator,
+  compositeExpression,
+  constantExpression,
+  fieldsReadBy,
+  compileOperands,
+  parseParameters,
+  unaryOperator,
 } from "../operator.ts";
-import type { Call, Operator, Operators } from "../operator.ts";
+import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { checkNewVariable } from "../references.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
-import { limited } from "../work.ts";
+import type { MaybeValue } from "../scope.ts";
+import { checkValueSize } from "../work.ts";
 
-export const conditionOperators: Operators = {
+export const conditionOperators: OperatorTable = {
   $eq: comparison((order) => order === 0),
   $ne: comparison((order) => order !== 0),
   $lt: comparison((order) => order < 0),
@@ -29,55 +29,55 @@ export const conditionOperators: Operators = {
   $cmp: comparison((order) => Math.sign(order)),
   $and: junction(false),
   $or: junction(true),
-  $not: unary((value) => !isTrue(value)),
+  $not: unaryOperator((value) => !isTruthy(value)),
   $cond: compileCond,
   $ifNull: compileIfNull,
   $switch: compileSwitch,
   $let: compileLet,
-  $literal: (argument) => constant(argument),
-  $const: (argument) => constant(argument),
+  $literal: (argument) => constantExpression(argument),
+  $const: (argument) => constantExpression(argument),
 };
 
 /** Converts a value to a boolean. Everything except false, missing, null and zero is true. */
-export function isTrue(value: Value): boolean {
+export function isTruthy(value: MaybeValue): boolean {
   if (typeof value === "boolean") return value;
   if (value === undefined || value === null || value === undefinedValue) return false;
   return !isNumeric(value) || !isZero(value);
 }
 
 function comparison(answer: (order: number) => boolean | number): Operator {
-  return binary((a, b, { scope }) => answer(scope.compare(a, b)));
+  return binaryOperator((a, b, { scope }) => answer(scope.compare(a, b)));
 }
 
 /** Declares $and or $or. Evaluation stops at the first operand whose truth value is `decisive`. */
 function junction(decisive: boolean): Operator {
   return (argument, call) => {
-    const operands = operandsOf(argument, call);
-    return combined(operands, (document, variables) => {
+    const operands = compileOperands(argument, call);
+    return compositeExpression(operands, (document, variables) => {
       for (const operand of operands) {
-        if (isTrue(operand.evaluate(document, variables)) === decisive) return decisive;
+        if (isTruthy(operand.evaluate(document, variables)) === decisive) return decisive;
       }
       return !decisive;
     });
   };
 }
 
-function compileCond(argument: BsonValue, call: Call): Expression {
+function compileCond(argument: BsonValue, call: OperatorCall): Expression {
   const operands = isDocument(argument)
     ? condOperands(argument, call)
-    : operandsOf(argument, call, { min: 3, max: 3 });
+    : compileOperands(argument, call, { min: 3, max: 3 });
   const [condition, then, otherwise] = operands as [Expression, Expression, Expression];
-  return combined(operands, (document, variables) => {
-    const chosen = isTrue(condition.evaluate(document, variables)) ? then : otherwise;
+  return compositeExpression(operands, (document, variables) => {
+    const chosen = isTruthy(condition.evaluate(document, variables)) ? then : otherwise;
     return chosen.evaluate(document, variables);
   });
 }
 
-function condOperands(argument: ReadonlyMap<string, BsonValue>, call: Call): Expression[] {
+function condOperands(argument: ReadonlyMap<string, BsonValue>, call: OperatorCall): Expression[] {
   // An operator document counts as a single operand, so this throws the error for a wrong operand
   // count.
   const [first = ""] = argument.keys();
-  if (first.startsWith("$")) return operandsOf(argument, call, { min: 3, max: 3 });
+  if (first.startsWith("$")) return compileOperands(argument, call, { min: 3, max: 3 });
   for (const name of argument.keys()) {
     if (name === "if" || name === "then" || name === "else") continue;
     throw mqlError(17083, `Unrecognized parameter to $cond: ${name}`);
@@ -91,14 +91,14 @@ function condOperands(argument: ReadonlyMap<string, BsonValue>, call: Call): Exp
   }
 }
 
-function compileIfNull(argument: BsonValue, call: Call): Expression {
-  const operands = operandsOf(argument, call);
+function compileIfNull(argument: BsonValue, call: OperatorCall): Expression {
+  const operands = compileOperands(argument, call);
   if (operands.length < 2) {
     const text = `$ifNull needs at least two arguments, had: ${operands.length}`;
     throw mqlError(1257300, text);
   }
   const last = operands.at(-1) as Expression;
-  return combined(operands, (document, variables) => {
+  return compositeExpression(operands, (document, variables) => {
     for (const operand of operands) {
       const value = operand.evaluate(document, variables);
       if (operand === last || !isNullish(value)) return value;
@@ -112,7 +112,7 @@ interface Branch {
   readonly result: Expression;
 }
 
-function compileSwitch(argument: BsonValue, { scope }: Call): Expression {
+function compileSwitch(argument: BsonValue, { scope }: OperatorCall): Expression {
   if (!isDocument(argument)) {
     throw mqlError(
       40060,
@@ -137,9 +137,9 @@ function compileSwitch(argument: BsonValue, { scope }: Call): Expression {
   const otherwise = given === undefined ? undefined : scope.compile(given);
   const parts = branches.flatMap(({ condition, result }) => [condition, result]);
   if (otherwise !== undefined) parts.push(otherwise);
-  return combined(parts, (document, variables) => {
+  return compositeExpression(parts, (document, variables) => {
     for (const { condition, result } of branches) {
-      if (isTrue(condition.evaluate(document, variables))) {
+      if (isTruthy(condition.evaluate(document, variables))) {
         return result.evaluate(document, variables);
       }
     }
@@ -171,9 +171,9 @@ function branchParts(branch: BsonValue): readonly [BsonValue, BsonValue] {
   return [condition, then];
 }
 
-function compileLet(argument: BsonValue, call: Call): Expression {
+function compileLet(argument: BsonValue, call: OperatorCall): Expression {
   const codes = { notDocument: 16874, unknown: 16875, missing: [16876, 16877] };
-  const given = parametersOf(argument, call, { required: ["vars", "in"], codes, isOld: true });
+  const given = parseParameters(argument, call, { required: ["vars", "in"], codes, isOld: true });
   const vars = given.get("vars") as BsonValue;
   if (!isDocument(vars)) {
     const text = "invalid parameter: expected an object (vars)";
@@ -187,7 +187,7 @@ function compileLet(argument: BsonValue, call: Call): Expression {
     const checked = call.scope.operand({
       isConstant: false,
       fields: own.fields,
-      evaluate: (document, variables) => limited(own.evaluate(document, variables), "$let"),
+      evaluate: (document, variables) => checkValueSize(own.evaluate(document, variables), "$let"),
     });
     return [name, checked] as const;
   });
@@ -195,7 +195,7 @@ function compileLet(argument: BsonValue, call: Call): Expression {
   const parts = [inner, ...values.map(([, expression]) => expression)];
   return {
     isConstant: false,
-    fields: fieldsOf(parts),
+    fields: fieldsReadBy(parts),
     evaluate(document, variables) {
       const all = new Map(variables);
       for (const [name, expression] of values) {

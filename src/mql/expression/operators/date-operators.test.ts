@@ -1,9 +1,9 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
-import type { Case } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
+import type { ExpressionCase } from "../test-cases.ts";
 
 /** Builds a test case for { $name: { …parameters, date } } from UTC date strings. */
-function dateCase(expression: string, date: string, result: string): Case {
+function dateCase(expression: string, date: string, result: string): ExpressionCase {
   const isDate = /^\d{4}-/.test(result);
   return [expression, `{"t": {"$date": "${date}"}}`, isDate ? `{"$date": "${result}"}` : result];
 }
@@ -58,7 +58,7 @@ test("$dateAdd and $dateSubtract keep the local time of day for days and longer 
       "5166406 $dateAdd overflowed",
     ],
   ] as const;
-  checkCases(
+  checkExpressionCases(
     cases.map(([name, rest, date, result]) => {
       return dateCase(`{"${name}": {"startDate": "$t", "unit": ${rest}}}`, date, result);
     }),
@@ -76,7 +76,7 @@ test("$dateDiff counts unit boundaries", () => {
     ['"week", "startOfWeek": "MONDAY"', "2021-01-24T18:23:36Z", "2021-01-25T02:23:36Z", 1],
     ['"hour", "timezone": "Europe/Berlin"', "2024-03-31T00:30:00Z", "2024-03-31T02:30:00Z", 2],
   ] as const;
-  checkCases(
+  checkExpressionCases(
     cases.map(([rest, start, end, result]) => {
       const dates = `{"s": {"$date": "${start}"}, "e": {"$date": "${end}"}}`;
       const expression = `{"$dateDiff": {"startDate": "$s", "endDate": "$e", "unit": ${rest}}}`;
@@ -115,7 +115,7 @@ test("$dateTrunc finds the beginning of a bin", () => {
       "5439014 $dateTrunc parameter 'unit' value cannot be recognized as a time unit: century",
     ],
   ] as const;
-  checkCases(
+  checkExpressionCases(
     cases.map(([rest, date, result]) => {
       return dateCase(`{"$dateTrunc": {"date": "$t", "unit": ${rest}}}`, date, result);
     }),

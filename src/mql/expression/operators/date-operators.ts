@@ -7,22 +7,22 @@ import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
 import {
   checkedTime,
-  timeOf,
+  unixMsOfValue,
   unitArgument,
-  unitNamed,
+  findTimeUnit,
   weekdayArgument,
   zoneArgument,
 } from "../date-arguments.ts";
-import { addUnits, countUnits, truncateTime } from "../date-steps.ts";
-import { named } from "../operator.ts";
-import type { Call, Given, Operator, Operators } from "../operator.ts";
+import { addTimeUnits, countTimeUnits, truncateTime } from "../date-steps.ts";
+import { namedArgsOperator } from "../operator.ts";
+import type { OperatorCall, ParameterValues, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
+import type { MaybeValue } from "../scope.ts";
 
-export const dateOperators: Operators = {
-  $dateAdd: moving(1),
-  $dateSubtract: moving(-1),
-  $dateDiff: named(
+export const dateOperators: OperatorTable = {
+  $dateAdd: dateAddOperator(1),
+  $dateSubtract: dateAddOperator(-1),
+  $dateDiff: namedArgsOperator(
     {
       required: ["startDate", "endDate", "unit"],
       optional: ["timezone", "startOfWeek"],
@@ -31,7 +31,7 @@ export const dateOperators: Operators = {
     },
     difference,
   ),
-  $dateTrunc: named(
+  $dateTrunc: namedArgsOperator(
     {
       required: ["date", "unit"],
       optional: ["binSize", "timezone", "startOfWeek"],
@@ -46,24 +46,24 @@ export const dateOperators: Operators = {
  * Returns whether a supplied parameter other than `except` is null or missing, which makes the
  * operator's result null.
  */
-export function hasNull(given: Given<string>, except?: string): boolean {
+export function hasNullishParameter(given: ParameterValues<string>, except?: string): boolean {
   return Object.entries(given).some(([name, value]) => name !== except && isNullish(value));
 }
 
-export function zoneOf({ timezone }: Given<"timezone">): TimeZone {
+export function timeZoneParameter({ timezone }: ParameterValues<"timezone">): TimeZone {
   return timezone === undefined ? utc : zoneArgument(timezone);
 }
 
-function moving(sign: 1 | -1): Operator {
+function dateAddOperator(sign: 1 | -1): Operator {
   const parameters = {
     required: ["startDate", "unit", "amount"],
     optional: ["timezone"],
     codes: { notDocument: 5166400, unknown: 5166401, missing: 5166402 },
     isOld: true,
   } as const;
-  return named(parameters, (given, { name }) => {
-    if (hasNull(given)) return null;
-    const time = timeOf(given.startDate);
+  return namedArgsOperator(parameters, (given, { name }) => {
+    if (hasNullishParameter(given)) return null;
+    const time = unixMsOfValue(given.startDate);
     if (time === undefined) {
       const text = `${name} requires startDate to be convertible to a date`;
       throw mqlError(5166403, text);
@@ -71,7 +71,7 @@ function moving(sign: 1 | -1): Operator {
     if (typeof given.unit !== "string") {
       throw mqlError(5166404, `${name} expects string defining the time unit`);
     }
-    const unit = unitNamed(given.unit);
+    const unit = findTimeUnit(given.unit);
     if (unit === undefined) {
       throw mqlError("FailedToParse", `unknown time unit value: ${given.unit}`);
     }
@@ -79,29 +79,31 @@ function moving(sign: 1 | -1): Operator {
     if (amount === undefined) {
       throw mqlError(5166405, `${name} expects integer amount of time units`);
     }
-    const zone = zoneOf(given);
+    const zone = timeZoneParameter(given);
     const number = Number(amount) * sign;
     const moved =
-      Math.abs(number) > TIME_MAX ? number : addUnits(time, { unit, amount: number, zone });
+      Math.abs(number) > TIME_MAX ? number : addTimeUnits(time, { unit, amount: number, zone });
     if (Math.abs(moved) <= TIME_MAX) return new BsonDate(moved);
     throw mqlError(5166406, `${name} overflowed`);
   });
 }
 
 function difference(
-  given: Given<"startDate" | "endDate" | "unit" | "timezone" | "startOfWeek">,
-  { name }: Call,
-): Value {
-  if (hasNull(given, "startOfWeek")) return null;
+  given: ParameterValues<"startDate" | "endDate" | "unit" | "timezone" | "startOfWeek">,
+  { name }: OperatorCall,
+): MaybeValue {
+  if (hasNullishParameter(given, "startOfWeek")) return null;
   const start = dateFor(given.startDate, "startDate");
   const end = dateFor(given.endDate, "endDate");
   const unit = unitArgument(given.unit, name);
   const first = unit === "week" ? firstDayOfWeek(given, name) : 0;
   if (first === undefined) return null;
-  return BigInt(countUnits([start, end], { unit, zone: zoneOf(given), startOfWeek: first }));
+  return BigInt(
+    countTimeUnits([start, end], { unit, zone: timeZoneParameter(given), startOfWeek: first }),
+  );
 
-  function dateFor(value: Value, parameter: string): number {
-    const time = timeOf(value);
+  function dateFor(value: MaybeValue, parameter: string): number {
+    const time = unixMsOfValue(value);
     if (time !== undefined) return time;
     const text = `${name} requires '${parameter}' to be a date, but got`;
     throw mqlError(5166307, `${text} ${typeName(value)}`);
@@ -109,32 +111,32 @@ function difference(
 }
 
 /** Returns undefined if `startOfWeek` was supplied but is null or missing. */
-function firstDayOfWeek(given: Given<"startOfWeek">, name: string): number | undefined {
+function firstDayOfWeek(given: ParameterValues<"startOfWeek">, name: string): number | undefined {
   if (!Object.hasOwn(given, "startOfWeek")) return 0;
   const { startOfWeek } = given;
   return isNullish(startOfWeek) ? undefined : weekdayArgument(startOfWeek, name);
 }
 
 function truncation(
-  given: Given<"date" | "unit" | "binSize" | "timezone" | "startOfWeek">,
-  { name }: Call,
-): Value {
-  if (hasNull(given, "startOfWeek")) return null;
+  given: ParameterValues<"date" | "unit" | "binSize" | "timezone" | "startOfWeek">,
+  { name }: OperatorCall,
+): MaybeValue {
+  if (hasNullishParameter(given, "startOfWeek")) return null;
   const unit = unitArgument(given.unit, name);
   const first = unit === "week" ? firstDayOfWeek(given, name) : 0;
   if (first === undefined) return null;
-  const time = timeOf(given.date);
+  const time = unixMsOfValue(given.date);
   if (time === undefined) {
     const text = `${name} requires 'date' to be a date, but got`;
     throw mqlError(5439012, `${text} ${typeName(given.date)}`);
   }
   const binSize = binSizeOf(given.binSize ?? 1, name);
-  const zone = zoneOf(given);
+  const zone = timeZoneParameter(given);
   const start = truncateTime(time, { unit, zone, startOfWeek: first, binSize });
   return new BsonDate(checkedTime(start));
 }
 
-function binSizeOf(value: Value, name: string): number {
+function binSizeOf(value: MaybeValue, name: string): number {
   const size = isNumeric(value) ? toExactBigInt(value) : undefined;
   if (size === undefined) {
     const text = `${name} requires 'binSize' to be a 64-bit integer, but got value`;

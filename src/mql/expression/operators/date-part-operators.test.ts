@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("date part operators such as $year use the local time of a time zone", () => {
   const document = '{"t": {"$date": "2017-01-01T03:04:05.678Z"}, "z": "America/New_York"}';
@@ -19,14 +19,14 @@ test("date part operators such as $year use the local time of a time zone", () =
     ["$isoDayOfWeek", "7", "6"],
   ] as const;
   for (const [name, utc, local] of cases) {
-    checkCases([
+    checkExpressionCases([
       [`{"${name}": "$t"}`, document, utc],
       [`{"${name}": ["$t"]}`, document, utc],
       [`{"${name}": {"date": "$t", "timezone": "$z"}}`, document, local],
       [`{"${name}": "$nope"}`, document, "null"],
     ]);
   }
-  checkCases([
+  checkExpressionCases([
     ['{"$year": {"$oid": "507c7f79bcf86cd7994f6c0e"}}', "{}", "2012"],
     ['{"$year": 5}', "{}", "16006 can't convert from BSON type int to Date"],
     [
@@ -48,7 +48,7 @@ test("$dateToParts and $dateFromParts are inverses", () => {
   const natural = `{"year": 2017, "month": 1, "day": 1, ${clock}}`;
   const iso = `{"isoWeekYear": 2016, "isoWeek": 52, "isoDayOfWeek": 7, ${clock}}`;
   const date = '{"$date": "2017-01-01T12:13:14.015Z"}';
-  checkCases([
+  checkExpressionCases([
     ['{"$dateToParts": {"date": "$t"}}', document, natural],
     ['{"$dateToParts": {"date": "$t", "iso8601": true}}', document, iso],
     [`{"$dateFromParts": ${natural}}`, document, date],
@@ -57,7 +57,7 @@ test("$dateToParts and $dateFromParts are inverses", () => {
 });
 
 test("$dateFromParts carries over out-of-range parts", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$dateFromParts": {"year": 2017, "month": 14}}', "{}", '{"$date": "2018-02-01T00:00:00Z"}'],
     ['{"$dateFromParts": {"year": 2017, "day": 0}}', "{}", '{"$date": "2016-12-31T00:00:00Z"}'],
     [

@@ -22,14 +22,14 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
 import { checkedTime, dateArgument, zoneArgument } from "../date-arguments.ts";
-import { localOfFields } from "../date-fields.ts";
+import { localTimeFromFields } from "../date-fields.ts";
 import type { DateFields } from "../date-fields.ts";
 import type { Expression } from "../expression.ts";
-import { combined, named } from "../operator.ts";
-import type { Call, Given, Operator, Operators } from "../operator.ts";
+import { compositeExpression, namedArgsOperator } from "../operator.ts";
+import type { OperatorCall, ParameterValues, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
-import { hasNull, zoneOf } from "./date-operators.ts";
+import type { MaybeValue } from "../scope.ts";
+import { hasNullishParameter, timeZoneParameter } from "./date-operators.ts";
 
 /**
  * Extracts a date part. `local` is the local time in milliseconds, and `days` is the same time in
@@ -62,7 +62,7 @@ const clockNames = ["hour", "minute", "second", "millisecond"] as const;
 const naturalNames = ["year", "month", "day"] as const;
 const isoNames = ["isoWeekYear", "isoWeek", "isoDayOfWeek"] as const;
 
-export const datePartOperators: Operators = {
+export const datePartOperators: OperatorTable = {
   $year: datePart(naturalParts.year),
   $month: datePart(naturalParts.month),
   $dayOfMonth: datePart(naturalParts.day),
@@ -76,7 +76,7 @@ export const datePartOperators: Operators = {
   $isoWeekYear: datePart((_, days) => BigInt(isoWeekOf(days).year)),
   $isoWeek: datePart(isoParts.isoWeek),
   $isoDayOfWeek: datePart(isoParts.isoDayOfWeek),
-  $dateToParts: named(
+  $dateToParts: namedArgsOperator(
     {
       required: ["date"],
       optional: ["timezone", "iso8601"],
@@ -96,7 +96,7 @@ function datePart(partOf: PartOf): Operator {
   return (argument, call) => {
     const [date, timezone] = datePartOperands(argument, call);
     const parts = timezone === undefined ? [date] : [date, timezone];
-    return combined(parts, (document, variables) => {
+    return compositeExpression(parts, (document, variables) => {
       const value = date.evaluate(document, variables);
       const zone = timezone?.evaluate(document, variables);
       if (isNullish(value) || (timezone !== undefined && isNullish(zone))) return null;
@@ -109,7 +109,7 @@ function datePart(partOf: PartOf): Operator {
 
 function datePartOperands(
   argument: BsonValue,
-  { name, scope }: Call,
+  { name, scope }: OperatorCall,
 ): readonly [Expression, Expression | undefined] {
   if (isArray(argument)) {
     const [only] = argument;
@@ -132,14 +132,14 @@ function datePartOperands(
   return [scope.compile(date), timezone === undefined ? undefined : scope.compile(timezone)];
 }
 
-function toParts(given: Given<"date" | "timezone" | "iso8601">): Value {
-  if (hasNull(given)) return null;
+function toParts(given: ParameterValues<"date" | "timezone" | "iso8601">): MaybeValue {
+  if (hasNullishParameter(given)) return null;
   const { date, iso8601 = false } = given;
   if (typeof iso8601 !== "boolean") {
     throw mqlError(40521, `iso8601 must evaluate to a bool, found ${typeName(iso8601)}`);
   }
   const time = dateArgument(date);
-  const local = time + zoneOf(given).offsetAt(time);
+  const local = time + timeZoneParameter(given).offsetAt(time);
   const parts: Readonly<Record<string, PartOf>> = iso8601 ? isoParts : naturalParts;
   const result = new Map<string, BsonValue>();
   for (const [name, partOf] of Object.entries(parts))
@@ -155,7 +155,7 @@ type PartName =
 function compileFromParts(): Operator {
   const codes = { notDocument: 40519, unknown: 40518 };
   const optional = [...naturalNames, ...isoNames, ...clockNames, "timezone"] as const;
-  const operator = named({ required: [], optional, codes, isOld: true }, fromParts);
+  const operator = namedArgsOperator({ required: [], optional, codes, isOld: true }, fromParts);
   return (argument, call) => {
     if (isDocument(argument)) checkMixture(argument);
     return operator(argument, call);
@@ -181,13 +181,15 @@ function checkMixture(argument: ReadonlyMap<string, BsonValue>): void {
   throw mqlError(code, `$dateFromParts does not allow mixing ${own} dates with ${foreign} dates`);
 }
 
-function fromParts(given: Given<PartName | "timezone">): Value {
-  if (hasNull(given)) return null;
+function fromParts(given: ParameterValues<PartName | "timezone">): MaybeValue {
+  if (hasNullishParameter(given)) return null;
   const fields: DateFields = {};
   for (const [name, value] of Object.entries(given)) {
     if (name !== "timezone") fields[name as PartName] = fieldOf(name as PartName, value);
   }
-  return new BsonDate(checkedTime(localTimeToInstant(zoneOf(given), localOfFields(fields))));
+  return new BsonDate(
+    checkedTime(localTimeToInstant(timeZoneParameter(given), localTimeFromFields(fields))),
+  );
 }
 
 const SHORT_MIN = -32768;
@@ -195,7 +197,7 @@ const SHORT_MAX = 32767;
 /** The smallest number of milliseconds that overflows 64 bits when converted to microseconds. */
 const MILLISECONDS_MAX = 2 ** 63 / 1000;
 
-function fieldOf(name: PartName, value: Value): number {
+function fieldOf(name: PartName, value: MaybeValue): number {
   const whole = isNumeric(value) ? toExactBigInt(value) : undefined;
   if (whole === undefined || whole >= 2n ** 63n || whole < -(2n ** 63n)) {
     const found = `${typeName(value)} with value ${showValue(value)}`;

@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 const document = '{"t": {"$date": "2017-01-01T15:08:51.911Z"}}';
 
@@ -10,13 +10,13 @@ test("$dateToString supports all specifiers", () => {
     ['"%H:%M %z %Z", "timezone": "America/New_York"', "10:08 -0500 -300"],
     ['"%H:%M %z %Z", "timezone": "+05:30"', "20:38 +0530 330"],
   ] as const;
-  checkCases(
+  checkExpressionCases(
     cases.map(([format, text]) => {
       return [`{"$dateToString": {"date": "$t", "format": ${format}}}`, document, `"${text}"`];
     }),
   );
   const zone = '"timezone": "America/New_York"';
-  checkCases([
+  checkExpressionCases([
     ['{"$dateToString": {"date": "$t"}}', document, '"2017-01-01T15:08:51.911Z"'],
     [`{"$dateToString": {"date": "$t", ${zone}}}`, document, '"2017-01-01T10:08:51.911"'],
     ['{"$dateToString": {"date": "$nope", "onNull": "none"}}', document, '"none"'],
@@ -38,7 +38,7 @@ test("$dateToString supports all specifiers", () => {
 test("$dateFromString supports onError and onNull", () => {
   const date = '{"$date": "2017-02-08T12:10:40.787Z"}';
   const text = '"dateString": "2017-02-08T13:10:40.787"';
-  checkCases([
+  checkExpressionCases([
     [`{"$dateFromString": {${text}, "timezone": "Europe/Berlin"}}`, "{}", date],
     ['{"$dateFromString": {"dateString": "$nope"}}', "{}", "null"],
     ['{"$dateFromString": {"dateString": "$nope", "onNull": 1}}', "{}", "1"],

@@ -5,15 +5,15 @@ import { mongoCodeOf, mongoCodes, mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
 import { checkedTime, dateArgument } from "../date-arguments.ts";
 import { formatTime, isoFormat } from "../date-format.ts";
-import { named } from "../operator.ts";
-import type { Given, Operators } from "../operator.ts";
+import { namedArgsOperator } from "../operator.ts";
+import type { ParameterValues, OperatorTable } from "../operator.ts";
 import { parseDate } from "../parse-date.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
-import { hasNull, zoneOf } from "./date-operators.ts";
+import type { MaybeValue } from "../scope.ts";
+import { hasNullishParameter, timeZoneParameter } from "./date-operators.ts";
 
-export const dateTextOperators: Operators = {
-  $dateToString: named(
+export const dateTextOperators: OperatorTable = {
+  $dateToString: namedArgsOperator(
     {
       required: ["date"],
       optional: ["format", "timezone", "onNull"],
@@ -22,7 +22,7 @@ export const dateTextOperators: Operators = {
     },
     toText,
   ),
-  $dateFromString: named(
+  $dateFromString: namedArgsOperator(
     {
       required: ["dateString"],
       optional: ["format", "timezone", "onNull", "onError"],
@@ -33,32 +33,32 @@ export const dateTextOperators: Operators = {
   ),
 };
 
-function toText(given: Given<"date" | "format" | "timezone" | "onNull">): Value {
+function toText(given: ParameterValues<"date" | "format" | "timezone" | "onNull">): MaybeValue {
   const { date, onNull, ...others } = given;
   if (isNullish(date)) return Object.hasOwn(given, "onNull") ? onNull : null;
-  if (hasNull(others)) return null;
-  const zone = zoneOf(given);
+  if (hasNullishParameter(others)) return null;
+  const zone = timeZoneParameter(given);
   const format = given.format ?? (zone.isUtc ? isoFormat : isoFormat.slice(0, -1));
   if (typeof format !== "string") throw wrongFormat("$dateToString", 18533, format);
   return formatTime(dateArgument(date), format, zone);
 }
 
-function wrongFormat(name: string, code: number, format: Value): Error {
+function wrongFormat(name: string, code: number, format: MaybeValue): Error {
   const found = `${typeName(format)} with value ${showValue(format)}`;
   return mqlError(code, `${name} requires that 'format' be a string, found: ${found}`);
 }
 
 type Parameter = "dateString" | "format" | "timezone" | "onNull" | "onError";
 
-function fromText(given: Given<Parameter>): Value {
+function fromText(given: ParameterValues<Parameter>): MaybeValue {
   const { dateString, onNull, onError, ...others } = given;
   if (isNullish(dateString)) return Object.hasOwn(given, "onNull") ? onNull : null;
-  if (hasNull(others)) return null;
+  if (hasNullishParameter(others)) return null;
   const { format } = others;
   if (format !== undefined && typeof format !== "string") {
     throw wrongFormat("$dateFromString", 40684, format);
   }
-  const zone = others.timezone === undefined ? undefined : zoneOf(others);
+  const zone = others.timezone === undefined ? undefined : timeZoneParameter(others);
   try {
     if (typeof dateString !== "string") {
       const found = `${typeName(dateString)} with value ${showValue(dateString)}`;

@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("$pow returns an integer if its operands are integers and the result fits", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$pow": [2, 10]}', "{}", "1024"],
     ['{"$pow": [2, 40]}', "{}", '{"$numberLong": "1099511627776"}'],
     ['{"$pow": [{"$numberLong": "3"}, 2]}', "{}", '{"$numberLong": "9"}'],
@@ -20,7 +20,7 @@ test("$pow returns an integer if its operands are integers and the result fits",
 });
 
 test("roots and logarithms", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$sqrt": 25}', "{}", "5.0"],
     [
       '{"$sqrt": {"$numberDecimal": "2"}}',
@@ -43,7 +43,7 @@ test("roots and logarithms", () => {
 });
 
 test("trigonometric operators", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$sin": 0}', "{}", "0.0"],
     ['{"$cos": {"$numberDecimal": "0"}}', "{}", '{"$numberDecimal": "1"}'],
     ['{"$atan2": [1, 1]}', "{}", "0.7853981633974483"],

@@ -22,45 +22,49 @@ import {
   logOfDecimal,
   logToBase,
   powerOfDecimal,
-  rootOfDecimal,
-  turnedUnits,
+  sqrtOfDecimal,
+  convertAngleUnit,
 } from "../decimal-functions.ts";
-import { binary } from "../operator.ts";
-import type { Call, Operator, Operators } from "../operator.ts";
+import { binaryOperator } from "../operator.ts";
+import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
-import { numeric } from "./arithmetic-operators.ts";
+import type { MaybeValue } from "../scope.ts";
+import { numericOperator } from "./arithmetic-operators.ts";
 
-export const functionOperators: Operators = {
-  $sqrt: ofOne(Math.sqrt, rootOfDecimal, (value, name) => {
+export const mathOperators: OperatorTable = {
+  $sqrt: unaryMathOperator(Math.sqrt, sqrtOfDecimal, (value, name) => {
     if (value >= 0 || Number.isNaN(value)) return;
     throw mqlError(28714, `${name}'s argument must be greater than or equal to 0`);
   }),
-  $exp: ofOne(Math.exp, expOfDecimal),
-  $ln: ofOne(Math.log, logOfDecimal, positive(28766)),
-  $log10: ofOne(Math.log10, (value) => logToBase(value, ten), positive(28761)),
-  $log: binary(logarithm),
-  $pow: binary(power),
-  $sin: ofOne(Math.sin, decimalFunctions.sin, finite),
-  $cos: ofOne(Math.cos, decimalFunctions.cos, finite),
-  $tan: ofOne(Math.tan, decimalFunctions.tan, finite),
-  $asin: ofOne(Math.asin, decimalFunctions.asin, within([-1, 1])),
-  $acos: ofOne(Math.acos, decimalFunctions.acos, within([-1, 1])),
-  $atan: ofOne(Math.atan, decimalFunctions.atan),
-  $sinh: ofOne(Math.sinh, decimalFunctions.sinh),
-  $cosh: ofOne(Math.cosh, decimalFunctions.cosh),
-  $tanh: ofOne(Math.tanh, decimalFunctions.tanh),
-  $asinh: ofOne(Math.asinh, decimalFunctions.asinh),
-  $acosh: ofOne(Math.acosh, decimalFunctions.acosh, within([1, Number.POSITIVE_INFINITY])),
-  $atanh: ofOne(Math.atanh, decimalFunctions.atanh, within([-1, 1])),
-  $atan2: binary(angleOfPoint),
-  $degreesToRadians: ofOne(
-    (value) => value * (Math.PI / 180),
-    (value) => turnedUnits(value, true),
+  $exp: unaryMathOperator(Math.exp, expOfDecimal),
+  $ln: unaryMathOperator(Math.log, logOfDecimal, positive(28766)),
+  $log10: unaryMathOperator(Math.log10, (value) => logToBase(value, ten), positive(28761)),
+  $log: binaryOperator(logarithm),
+  $pow: binaryOperator(power),
+  $sin: unaryMathOperator(Math.sin, decimalFunctions.sin, finite),
+  $cos: unaryMathOperator(Math.cos, decimalFunctions.cos, finite),
+  $tan: unaryMathOperator(Math.tan, decimalFunctions.tan, finite),
+  $asin: unaryMathOperator(Math.asin, decimalFunctions.asin, within([-1, 1])),
+  $acos: unaryMathOperator(Math.acos, decimalFunctions.acos, within([-1, 1])),
+  $atan: unaryMathOperator(Math.atan, decimalFunctions.atan),
+  $sinh: unaryMathOperator(Math.sinh, decimalFunctions.sinh),
+  $cosh: unaryMathOperator(Math.cosh, decimalFunctions.cosh),
+  $tanh: unaryMathOperator(Math.tanh, decimalFunctions.tanh),
+  $asinh: unaryMathOperator(Math.asinh, decimalFunctions.asinh),
+  $acosh: unaryMathOperator(
+    Math.acosh,
+    decimalFunctions.acosh,
+    within([1, Number.POSITIVE_INFINITY]),
   ),
-  $radiansToDegrees: ofOne(
+  $atanh: unaryMathOperator(Math.atanh, decimalFunctions.atanh, within([-1, 1])),
+  $atan2: binaryOperator(angleOfPoint),
+  $degreesToRadians: unaryMathOperator(
+    (value) => value * (Math.PI / 180),
+    (value) => convertAngleUnit(value, true),
+  ),
+  $radiansToDegrees: unaryMathOperator(
     (value) => value * (180 / Math.PI),
-    (value) => turnedUnits(value, false),
+    (value) => convertAngleUnit(value, false),
   ),
 };
 
@@ -73,13 +77,13 @@ const LARGE_ANGLE = 1e30;
 
 type Check = (value: number, name: string) => void;
 
-function ofOne(
+function unaryMathOperator(
   double: (value: number) => number,
   decimal: (value: FiniteDecimal) => Decimal,
   check?: Check,
 ): Operator {
   return (argument, call) => {
-    const operator = numeric((value) => {
+    const operator = numericOperator((value) => {
       const plain = toDouble(value);
       check?.(plain, call.name);
       if (!(value instanceof Decimal128)) return toBsonDouble(double(plain));
@@ -92,7 +96,7 @@ function ofOne(
   };
 }
 
-function countDecimals(value: number, { scope }: Call): void {
+function countDecimals(value: number, { scope }: OperatorCall): void {
   scope.work.count(DECIMAL_ROUNDS * (Math.abs(value) > LARGE_ANGLE ? 100 : 1));
 }
 
@@ -123,7 +127,7 @@ function within([min, max]: readonly [number, number]): Check {
 function finiteDecimals(
   a: BsonNumber,
   b: BsonNumber,
-  call: Call,
+  call: OperatorCall,
 ): readonly [FiniteDecimal, FiniteDecimal] | undefined {
   if (!(a instanceof Decimal128) && !(b instanceof Decimal128)) return undefined;
   countDecimals(0, call);
@@ -141,7 +145,7 @@ function resultOf(value: number, a: BsonNumber, b: BsonNumber): BsonNumber {
   return isDecimal ? writeDecimal(toDecimal(value, 34)) : toBsonDouble(value);
 }
 
-function logarithm(value: Value, base: Value, call: Call): Value {
+function logarithm(value: MaybeValue, base: MaybeValue, call: OperatorCall): MaybeValue {
   if (isNullish(value) || isNullish(base)) return null;
   if (!isNumeric(value)) {
     throw mqlError(28756, `$log's argument must be numeric, not ${typeName(value)}`);
@@ -161,7 +165,7 @@ function logarithm(value: Value, base: Value, call: Call): Value {
   return resultOf(Math.log(number) / Math.log(to), value, base);
 }
 
-function power(base: Value, exponent: Value, call: Call): Value {
+function power(base: MaybeValue, exponent: MaybeValue, call: OperatorCall): MaybeValue {
   if (isNullish(base) || isNullish(exponent)) return null;
   if (!isNumeric(base)) {
     throw mqlError(28762, `$pow's base must be numeric, not ${typeName(base)}`);
@@ -192,7 +196,7 @@ function wholePower(base: bigint, exponent: bigint): bigint | undefined {
   return BigInt.asIntN(64, result) === result ? result : undefined;
 }
 
-function angleOfPoint(y: Value, x: Value, call: Call): Value {
+function angleOfPoint(y: MaybeValue, x: MaybeValue, call: OperatorCall): MaybeValue {
   if (isNullish(x) || isNullish(y)) return null;
   if (!isNumeric(y) || !isNumeric(x)) {
     const [code, wrong] = isNumeric(y) ? [51045, x] : [51044, y];

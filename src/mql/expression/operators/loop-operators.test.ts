@@ -1,9 +1,9 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("$map, $filter and $reduce evaluate an expression for each element", () => {
   const document = '{"a": [1, 2, 3], "b": 10}';
-  checkCases([
+  checkExpressionCases([
     ['{"$map": {"input": "$a", "in": {"$add": ["$$this", "$b"]}}}', document, "[11, 12, 13]"],
     ['{"$map": {"input": "$a", "as": "x", "in": "$$x.y"}}', document, "[null, null, null]"],
     ['{"$map": {"input": "$nope", "in": 1}}', document, "null"],
@@ -32,14 +32,14 @@ test("$map, $filter and $reduce evaluate an expression for each element", () => 
 test("nested loops see the variables of enclosing loops", () => {
   const inner = '{"$map": {"input": "$$x", "as": "y", "in": {"$multiply": ["$$y", "$b"]}}}';
   const outer = `{"$map": {"input": "$a", "as": "x", "in": ${inner}}}`;
-  checkCases([[outer, '{"a": [[1, 2], [3]], "b": 2}', "[[2, 4], [6]]"]]);
+  checkExpressionCases([[outer, '{"a": [[1, 2], [3]], "b": 2}', "[[2, 4], [6]]"]]);
 });
 
 test("loops fail when they take too long or produce too much data", () => {
   const range = '{"$range": [0, 5000]}';
   const inner = `{"$map": {"input": ${range}, "in": 1}}`;
   const double = '["$$value", "$$value"]';
-  checkCases([
+  checkExpressionCases([
     [
       `{"$size": {"$map": {"input": ${range}, "in": {"$size": ${inner}}}}}`,
       "{}",

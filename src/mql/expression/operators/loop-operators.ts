@@ -4,21 +4,21 @@ import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { eachIndex } from "../../pauses.ts";
+import { interruptibleLoop } from "../../pauses.ts";
 import { showValue } from "../../show-value.ts";
 import type { Expression, Variables } from "../expression.ts";
-import { mentions } from "../mentions.ts";
-import { fieldsOf, parametersOf } from "../operator.ts";
-import type { Call, Operators, Parameters } from "../operator.ts";
-import { checkNewVariable, wholeDocument } from "../references.ts";
+import { mentionsVariable } from "../mentions.ts";
+import { fieldsReadBy, parseParameters } from "../operator.ts";
+import type { OperatorCall, OperatorTable, ParameterSpec } from "../operator.ts";
+import { checkNewVariable, wholeDocumentExpression } from "../references.ts";
 import { isNullish } from "../scope.ts";
-import type { Scope, Value } from "../scope.ts";
+import type { ExpressionScope, MaybeValue } from "../scope.ts";
 import { int32Of } from "../whole-argument.ts";
-import { checkElements, LimitedArray, LimitedSteps } from "../work.ts";
-import { concatenated } from "./array-operators.ts";
-import { isTrue } from "./condition-operators.ts";
+import { checkElementCount, SizeLimitedArray, IncrementalSizeCheck } from "../work.ts";
+import { concatArrays } from "./array-operators.ts";
+import { isTruthy } from "./condition-operators.ts";
 
-export const loopOperators: Operators = {
+export const loopOperators: OperatorTable = {
   $map: compileMap,
   $filter: compileFilter,
   $reduce: compileReduce,
@@ -33,17 +33,17 @@ interface Loop {
   readonly body: Body;
   readonly others?: readonly Expression[];
   /** Runs the loop. It is not called if the input is null or missing. */
-  run(round: Round): Value;
+  run(round: LoopRun): MaybeValue;
 }
 
 /** The expression that is evaluated for each element. */
 interface Body {
   readonly fields: Expression["fields"];
   /** Evaluates the body and counts one iteration against the work limit. */
-  evaluate(document: MqlDocument, variables: Variables): Value;
+  evaluate(document: MqlDocument, variables: Variables): MaybeValue;
 }
 
-function bodyOf(value: BsonValue, scope: Scope): Body {
+function bodyOf(value: BsonValue, scope: ExpressionScope): Body {
   const { work } = scope;
   work.expectLoop();
   const before = work.nodes;
@@ -60,23 +60,26 @@ function bodyOf(value: BsonValue, scope: Scope): Body {
 }
 
 /** One evaluation of a loop. */
-interface Round {
-  readonly array: Value;
+interface LoopRun {
+  readonly array: MaybeValue;
   /** The current document. It is decoded once in advance if the body reads it. */
   readonly document: MqlDocument;
   /**
    * A copy of the variables, in which the loop sets its loop variables. Subexpressions do not
    * retain the map.
    */
-  readonly variables: Map<string, Value>;
+  readonly variables: Map<string, MaybeValue>;
 }
 
-function loopExpression({ input, body, others = [], run }: Loop, scope: Scope): Expression {
-  const decoded = scope.operand(wholeDocument);
+function loopExpression(
+  { input, body, others = [], run }: Loop,
+  scope: ExpressionScope,
+): Expression {
+  const decoded = scope.operand(wholeDocumentExpression);
   const readsDocument = body.fields === undefined || body.fields.size > 0;
   return {
     isConstant: false,
-    fields: fieldsOf([input, body, ...others]),
+    fields: fieldsReadBy([input, body, ...others]),
     evaluate(document: MqlDocument, variables: Variables | undefined) {
       const array = input.evaluate(document, variables);
       if (isNullish(array)) return null;
@@ -101,64 +104,64 @@ function elementName(given: ReadonlyMap<string, BsonValue>): string {
   return name;
 }
 
-function compileMap(argument: BsonValue, call: Call): Expression {
-  const parameters: Parameters<"input" | "as" | "in"> = {
+function compileMap(argument: BsonValue, call: OperatorCall): Expression {
+  const parameters: ParameterSpec<"input" | "as" | "in"> = {
     required: ["input", "in"],
     optional: ["as"],
     codes: { notDocument: 16878, unknown: 16879, missing: [16880, 16882] },
     isOld: true,
   };
-  const given = parametersOf(argument, call, parameters);
+  const given = parseParameters(argument, call, parameters);
   const name = elementName(given);
   const { scope } = call;
   const body = bodyOf(given.get("in") as BsonValue, scope.with([name]));
   const input = scope.compile(given.get("input") as BsonValue);
-  const run = ({ array, document, variables }: Round): Value => {
+  const run = ({ array, document, variables }: LoopRun): MaybeValue => {
     const elements = arrayFor("$map", array);
-    const results = new LimitedArray("$map");
+    const results = new SizeLimitedArray("$map");
     const visit = (at: number): void => {
       variables.set(name, elements[at]);
       results.push(body.evaluate(document, variables) ?? null);
     };
-    return eachIndex(elements.length, visit, () => results.values);
+    return interruptibleLoop(elements.length, visit, () => results.values);
   };
   return loopExpression({ input, body, run }, scope);
 }
 
-function arrayFor(name: string, value: Value): BsonArray {
+function arrayFor(name: string, value: MaybeValue): BsonArray {
   if (isArray(value)) return value;
   const code = name === "$map" ? 16883 : 28651;
   throw mqlError(code, `input to ${name} must be an array not ${typeName(value)}`);
 }
 
-function compileFilter(argument: BsonValue, call: Call): Expression {
-  const parameters: Parameters<"input" | "as" | "cond" | "limit"> = {
+function compileFilter(argument: BsonValue, call: OperatorCall): Expression {
+  const parameters: ParameterSpec<"input" | "as" | "cond" | "limit"> = {
     required: ["input", "cond"],
     optional: ["as", "limit"],
     codes: { notDocument: 28646, unknown: 28647, missing: [28648, 28650] },
     isOld: true,
   };
-  const given = parametersOf(argument, call, parameters);
+  const given = parseParameters(argument, call, parameters);
   const name = elementName(given);
   const { scope } = call;
   const body = bodyOf(given.get("cond") as BsonValue, scope.with([name]));
   const limit = scope.compile(given.get("limit") ?? null);
   const input = scope.compile(given.get("input") as BsonValue);
-  const run = ({ array, document, variables }: Round): Value => {
+  const run = ({ array, document, variables }: LoopRun): MaybeValue => {
     const found: BsonValue[] = [];
     const elements = arrayFor("$filter", array);
     const countMax = filterLimit(limit.evaluate(document, variables));
     const visit = (at: number): boolean => {
       const element = elements[at] as BsonValue;
       variables.set(name, element);
-      return isTrue(body.evaluate(document, variables)) && found.push(element) === countMax;
+      return isTruthy(body.evaluate(document, variables)) && found.push(element) === countMax;
     };
-    return eachIndex(elements.length, visit, () => found);
+    return interruptibleLoop(elements.length, visit, () => found);
   };
   return loopExpression({ input, body, others: [limit], run }, scope);
 }
 
-function filterLimit(value: Value): number {
+function filterLimit(value: MaybeValue): number {
   if (isNullish(value)) return Number.POSITIVE_INFINITY;
   const limit = int32Of(value);
   if (limit === undefined) {
@@ -169,8 +172,8 @@ function filterLimit(value: Value): number {
   throw mqlError(327392, `$filter: limit must be greater than 0: ${limit}`);
 }
 
-function compileReduce(argument: BsonValue, call: Call): Expression {
-  const given = parametersOf(argument, call, {
+function compileReduce(argument: BsonValue, call: OperatorCall): Expression {
+  const given = parseParameters(argument, call, {
     required: ["input", "initialValue", "in"],
     codes: { notDocument: 40075, unknown: 40076, missing: [40077, 40078, 40079] },
   });
@@ -180,13 +183,13 @@ function compileReduce(argument: BsonValue, call: Call): Expression {
   const appended = appendedBy(step);
   const body = bodyOf(appended ?? step, scope.with(["this", "value"]));
   const input = scope.compile(given.get("input") as BsonValue);
-  const run = ({ array, document, variables }: Round): Value => {
+  const run = ({ array, document, variables }: LoopRun): MaybeValue => {
     if (!isArray(array)) {
       const text = "$reduce requires that 'input' be an array, found";
       throw mqlError(40080, `${text}: ${showValue(array)}`);
     }
     let value = initial.evaluate(document, variables);
-    const steps = new LimitedSteps("$reduce");
+    const steps = new IncrementalSizeCheck("$reduce");
     const append = appended === undefined ? undefined : appender(scope);
     const visit = (at: number): void => {
       variables.set("this", array[at]);
@@ -195,7 +198,7 @@ function compileReduce(argument: BsonValue, call: Call): Expression {
       if (append === undefined) steps.check(result);
       value = append === undefined ? result : append(value, result as BsonArray);
     };
-    return eachIndex(array.length, visit, () => value);
+    return interruptibleLoop(array.length, visit, () => value);
   };
   return loopExpression({ input, body, others: [initial], run }, scope);
 }
@@ -209,21 +212,21 @@ function appendedBy(step: BsonValue): BsonArray | undefined {
   const operands = isDocument(step) && step.size === 1 ? step.get("$concatArrays") : undefined;
   if (!isArray(operands) || operands[0] !== "$$value") return undefined;
   const rest = operands.slice(1);
-  return mentions(rest, ["value"]) ? undefined : rest;
+  return mentionsVariable(rest, ["value"]) ? undefined : rest;
 }
 
 /**
  * Returns an in-place version of $concatArrays for one run of $reduce. The function owns the array
  * that it returns.
  */
-function appender(scope: Scope): (value: Value, parts: BsonArray) => Value {
-  const all = new LimitedArray("$reduce");
+function appender(scope: ExpressionScope): (value: MaybeValue, parts: BsonArray) => MaybeValue {
+  const all = new SizeLimitedArray("$reduce");
   return (value, parts) => {
     if (!isArray(value) || !parts.every(isArray)) {
-      return concatenated([value, ...parts], { name: "$concatArrays", scope });
+      return concatArrays([value, ...parts], { name: "$concatArrays", scope });
     }
     for (const part of value === all.values ? parts : [value, ...parts]) {
-      checkElements(all.values.length + part.length, "$concatArrays");
+      checkElementCount(all.values.length + part.length, "$concatArrays");
       countWork(part.length);
       for (const element of part) all.push(element);
     }

@@ -1,10 +1,10 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("$getField, $setField and $unsetField accept names that are invalid in paths", () => {
   const document = '{"a.b": 1, "$x": 2, "o": {"c.d": 3}}';
   const set = '"field": "c.d", "input": "$o"';
-  checkCases([
+  checkExpressionCases([
     ['{"$getField": "a.b"}', document, "1"],
     ['{"$getField": {"$literal": "$x"}}', document, "2"],
     ['{"$getField": {"field": "c.d", "input": "$o"}}', document, "3"],
@@ -34,7 +34,7 @@ test("$getField, $setField and $unsetField accept names that are invalid in path
 });
 
 test("$mergeObjects keeps the last value of each field", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$mergeObjects": [{"a": 1, "b": 1}, null, "$nope", {"a": 2}]}', "{}", '{"a": 2, "b": 1}'],
     ['{"$mergeObjects": "$a"}', '{"a": {"x": 1}}', '{"x": 1}'],
     [

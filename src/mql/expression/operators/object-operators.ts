@@ -6,30 +6,30 @@ import { countWork } from "../../../base/work-meter.ts";
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { checkpoint, eachIndex } from "../../pauses.ts";
+import { interruptIfOverBudget, interruptibleLoop } from "../../pauses.ts";
 import type { Expression } from "../expression.ts";
 import { mergeInto } from "../merge-into.ts";
-import { combined, parametersOf, variadic } from "../operator.ts";
-import type { Call, Operators } from "../operator.ts";
+import { compositeExpression, parseParameters, variadicOperator } from "../operator.ts";
+import type { OperatorCall, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
+import type { MaybeValue } from "../scope.ts";
 
-export const objectOperators: Operators = {
+export const objectOperators: OperatorTable = {
   $getField: compileGetField,
   $setField: (argument, call) => {
     const required = ["field", "value", "input"] as const;
     const codes = { notDocument: 4161100, unknown: 4161101, missing: [4161102, 4161103, 4161109] };
-    return compileSetField(parametersOf(argument, call, { required, codes }), call);
+    return compileSetField(parseParameters(argument, call, { required, codes }), call);
   },
   $unsetField: (argument, call) => {
     const required = ["field", "input"] as const;
     const codes = { notDocument: 4161100, unknown: 4161101, missing: [4161102, 4161109] };
-    const given = parametersOf(argument, call, { required, codes });
+    const given = parseParameters(argument, call, { required, codes });
     return compileSetField(new Map([...given, ["value", "$$REMOVE"]]), call);
   },
-  $mergeObjects: variadic((values) => {
+  $mergeObjects: variadicOperator((values) => {
     const result = new Map<string, BsonValue>();
-    return eachIndex(
+    return interruptibleLoop(
       values.length,
       (at) => mergeInto(result, values[at]),
       () => result,
@@ -37,11 +37,11 @@ export const objectOperators: Operators = {
   }),
 };
 
-function compileGetField(argument: BsonValue, call: Call): Expression {
+function compileGetField(argument: BsonValue, call: OperatorCall): Expression {
   const parts = getFieldParts(argument, call);
   const name = constantName(parts.field, call.name, [5654600, 5654601, 5654602]);
   const input = call.scope.compile(parts.input);
-  return combined([input], (document, variables) => {
+  return compositeExpression([input], (document, variables) => {
     const value = input.evaluate(document, variables);
     if (isDocument(value)) return value.get(name);
     return value === null ? null : undefined;
@@ -79,23 +79,23 @@ function constantName(
  */
 function getFieldParts(
   argument: BsonValue,
-  call: Call,
+  call: OperatorCall,
 ): { readonly field: BsonValue; readonly input: BsonValue } {
   const [first = ""] = isDocument(argument) ? argument.keys() : ["$"];
   if (first.startsWith("$")) return { field: argument, input: "$$CURRENT" };
-  const given = parametersOf(argument, call, {
+  const given = parseParameters(argument, call, {
     required: ["field", "input"],
     codes: { unknown: 3041701, missing: [3041702, 3041703] },
   });
   return { field: given.get("field") as BsonValue, input: given.get("input") as BsonValue };
 }
 
-function compileSetField(given: ReadonlyMap<string, BsonValue>, call: Call): Expression {
+function compileSetField(given: ReadonlyMap<string, BsonValue>, call: OperatorCall): Expression {
   const field = given.get("field") as BsonValue;
   const name = constantName(field, call.name, [4161108, 4161106, 4161107]);
   const input = call.scope.compile(given.get("input") as BsonValue);
   const value = call.scope.compile(given.get("value") as BsonValue);
-  return combined([input, value], (document, variables) => {
+  return compositeExpression([input, value], (document, variables) => {
     const source = input.evaluate(document, variables);
     if (isNullish(source)) return null;
     if (!isDocument(source)) {
@@ -106,9 +106,9 @@ function compileSetField(given: ReadonlyMap<string, BsonValue>, call: Call): Exp
   });
 }
 
-function withValue(document: BsonDocument, name: string, value: Value): BsonDocument {
+function withValue(document: BsonDocument, name: string, value: MaybeValue): BsonDocument {
   countWork(2 * document.size);
-  checkpoint();
+  interruptIfOverBudget();
   const result = new Map(document);
   if (value === undefined) result.delete(name);
   else result.set(name, value);

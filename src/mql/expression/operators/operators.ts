@@ -8,7 +8,7 @@ import { conditionOperators } from "./condition-operators.ts";
 import { dateOperators } from "./date-operators.ts";
 import { datePartOperators } from "./date-part-operators.ts";
 import { dateTextOperators } from "./date-text-operators.ts";
-import { functionOperators } from "./function-operators.ts";
+import { mathOperators } from "./function-operators.ts";
 import { loopOperators } from "./loop-operators.ts";
 import { objectOperators } from "./object-operators.ts";
 import { orderOperators } from "./order-operators.ts";
@@ -18,7 +18,7 @@ import { setOperators } from "./set-operators.ts";
 import { stringOperators } from "./string-operators.ts";
 import { typeOperators } from "./type-operators.ts";
 
-export const operators: ReadonlyMap<string, Operator> = new Map(
+export const expressionOperators: ReadonlyMap<string, Operator> = new Map(
   [
     accumulatorOperators,
     arithmeticOperators,
@@ -28,7 +28,7 @@ export const operators: ReadonlyMap<string, Operator> = new Map(
     dateOperators,
     datePartOperators,
     dateTextOperators,
-    functionOperators,
+    mathOperators,
     loopOperators,
     objectOperators,
     orderOperators,
@@ -43,7 +43,7 @@ export const operators: ReadonlyMap<string, Operator> = new Map(
 /**
  * The fixed cost, in work units, of operators that take microseconds regardless of their operands.
  */
-export const operatorWork: ReadonlyMap<string, number> = new Map([
+export const operatorCosts: ReadonlyMap<string, number> = new Map([
   ...[dateOperators, datePartOperators, dateTextOperators, regexOperators, typeOperators]
     .flatMap((family) => Object.keys(family))
     .map((name) => [name, 100] as const),

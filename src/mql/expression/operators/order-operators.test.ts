@@ -1,9 +1,9 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("$firstN, $lastN, $minN and $maxN choose elements", () => {
   const document = '{"a": [3, null, 1, "x", 2]}';
-  checkCases([
+  checkExpressionCases([
     ['{"$firstN": {"n": 2, "input": "$a"}}', document, "[3, null]"],
     ['{"$lastN": {"n": 2, "input": "$a"}}', document, '["x", 2]'],
     ['{"$minN": {"n": 2, "input": "$a"}}', document, "[1, 2]"],
@@ -15,7 +15,7 @@ test("$firstN, $lastN, $minN and $maxN choose elements", () => {
 
 test("$sortArray sorts values, or documents by their fields", () => {
   const people = '{"a": [{"n": "b", "x": {"y": 1}}, {"n": "a", "x": {"y": 2}}, {"n": "c"}]}';
-  checkCases([
+  checkExpressionCases([
     ['{"$sortArray": {"input": [3, "a", 1, null], "sortBy": 1}}', "{}", '[null, 1, 3, "a"]'],
     ['{"$sortArray": {"input": [3, 1, 2], "sortBy": -1}}', "{}", "[3, 2, 1]"],
     [
@@ -40,7 +40,7 @@ test("$sortArray sorts values, or documents by their fields", () => {
 });
 
 test("$zip transposes arrays", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$zip": {"inputs": [["a"], ["b"], ["c"]]}}', "{}", '[["a", "b", "c"]]'],
     ['{"$zip": {"inputs": [[1, 2], [3]]}}', "{}", "[[1, 3]]"],
     ['{"$zip": {"inputs": [[1], [2, 3]], "useLongestLength": true}}', "{}", "[[1, 2], [null, 3]]"],

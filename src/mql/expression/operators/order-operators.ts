@@ -6,28 +6,37 @@ import { countWork } from "../../../base/work-meter.ts";
 import { isArray, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { eachIndex, finished, isTurnDue, keepBytes } from "../../pauses.ts";
+import {
+  interruptibleLoop,
+  finishInterruptibly,
+  shouldPause,
+  trackRetainedBytes,
+} from "../../pauses.ts";
 import { showValue } from "../../show-value.ts";
 import { sortedInSteps } from "../../sorted-runs.ts";
-import type { Working } from "../../steps.ts";
-import { countOf, countParameters } from "../element-count.ts";
+import type { Pausable } from "../../steps.ts";
+import { parseElementCount, elementCountParameters } from "../element-count.ts";
 import type { Expression } from "../expression.ts";
-import { combined, named, parametersOf } from "../operator.ts";
-import type { Call, Operator, Operators } from "../operator.ts";
+import { compositeExpression, namedArgsOperator, parseParameters } from "../operator.ts";
+import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
-import { sortPattern } from "../sort-pattern.ts";
+import type { MaybeValue } from "../scope.ts";
+import { compileSortPattern } from "../sort-pattern.ts";
 import type { CompareElements } from "../sort-pattern.ts";
-import { checkElements } from "../work.ts";
+import { checkElementCount } from "../work.ts";
 
-export const orderOperators: Operators = {
-  $firstN: chosen((array, count) => array.slice(0, count)),
-  $lastN: chosen((array, count) => array.slice(-count)),
-  $minN: chosen((array, count, { scope }) => {
-    return finished(firstInOrder(array, count, sortPattern(1, scope.query.collation)));
+export const orderOperators: OperatorTable = {
+  $firstN: selectNOperator((array, count) => array.slice(0, count)),
+  $lastN: selectNOperator((array, count) => array.slice(-count)),
+  $minN: selectNOperator((array, count, { scope }) => {
+    return finishInterruptibly(
+      firstInOrder(array, count, compileSortPattern(1, scope.query.collation)),
+    );
   }),
-  $maxN: chosen((array, count, { scope }) => {
-    return finished(firstInOrder(array, count, sortPattern(-1, scope.query.collation)));
+  $maxN: selectNOperator((array, count, { scope }) => {
+    return finishInterruptibly(
+      firstInOrder(array, count, compileSortPattern(-1, scope.query.collation)),
+    );
   }),
   $sortArray: compileSortArray,
   $zip: compileZip,
@@ -37,18 +46,24 @@ export const orderOperators: Operators = {
 const ROW_BYTES = 64;
 
 /** Returns the first `count` elements in sort order, ignoring nulls. */
-function* firstInOrder(array: BsonArray, count: number, compare: CompareElements): Working<Value> {
+function* firstInOrder(
+  array: BsonArray,
+  count: number,
+  compare: CompareElements,
+): Pausable<MaybeValue> {
   const present: BsonValue[] = [];
   for (const value of array) {
     if (!isNullish(value)) present.push(value);
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
   return (yield* sortedInSteps(present, compare)).slice(0, count);
 }
 
-function chosen(choose: (array: BsonArray, count: number, call: Call) => Value): Operator {
-  return named(countParameters, ({ n, input }, call) => {
-    const count = countOf(n);
+function selectNOperator(
+  choose: (array: BsonArray, count: number, call: OperatorCall) => MaybeValue,
+): Operator {
+  return namedArgsOperator(elementCountParameters, ({ n, input }, call) => {
+    const count = parseElementCount(n);
     if (!isArray(input)) {
       throw mqlError(5788200, `Input must be an array, but found: ${typeName(input)}`);
     }
@@ -57,15 +72,15 @@ function chosen(choose: (array: BsonArray, count: number, call: Call) => Value):
   });
 }
 
-function compileSortArray(argument: BsonValue, call: Call): Expression {
-  const given = parametersOf(argument, call, {
+function compileSortArray(argument: BsonValue, call: OperatorCall): Expression {
+  const given = parseParameters(argument, call, {
     required: ["input", "sortBy"],
     codes: { notDocument: 2942500, unknown: 2942501, missing: [2942502, 2942503] },
   });
   const { scope } = call;
-  const compare = sortPattern(given.get("sortBy") as BsonValue, scope.query.collation);
+  const compare = compileSortPattern(given.get("sortBy") as BsonValue, scope.query.collation);
   const input = scope.compile(given.get("input") as BsonValue);
-  return combined([input], (document, variables) => {
+  return compositeExpression([input], (document, variables) => {
     const array = input.evaluate(document, variables);
     if (isNullish(array)) return null;
     if (!isArray(array)) {
@@ -73,12 +88,12 @@ function compileSortArray(argument: BsonValue, call: Call): Expression {
       throw mqlError(2942504, `${text}: ${typeName(array)}`);
     }
     scope.work.count(array.length);
-    return finished(sortedInSteps(array, compare));
+    return finishInterruptibly(sortedInSteps(array, compare));
   });
 }
 
-function compileZip(argument: BsonValue, call: Call): Expression {
-  const given = parametersOf(argument, call, {
+function compileZip(argument: BsonValue, call: OperatorCall): Expression {
+  const given = parseParameters(argument, call, {
     required: ["inputs"],
     optional: ["useLongestLength", "defaults"],
     codes: { notDocument: 34460, unknown: 34464, missing: 34465 },
@@ -99,7 +114,7 @@ function compileZip(argument: BsonValue, call: Call): Expression {
   const { scope } = call;
   const arrays = inputs.map((input) => scope.compile(input));
   const fillers = defaults.map((filler) => scope.compile(filler));
-  return combined([...arrays, ...fillers], (document, variables) => {
+  return compositeExpression([...arrays, ...fillers], (document, variables) => {
     const values = arrays.map((array) => array.evaluate(document, variables));
     if (values.some(isNullish)) return null;
     const wrong = values.find((value) => !isArray(value));
@@ -110,15 +125,15 @@ function compileZip(argument: BsonValue, call: Call): Expression {
     const others = fillers.map((filler) => filler.evaluate(document, variables) ?? null);
     const lengths = columns.map((column) => column.length);
     const length = isLongest ? Math.max(...lengths) : Math.min(...lengths);
-    checkElements(length * columns.length, "$zip");
+    checkElementCount(length * columns.length, "$zip");
     scope.work.count(length);
     const rows: BsonValue[] = [];
     const visit = (at: number): void => {
       rows.push(columns.map((column, index) => column[at] ?? others[index] ?? null));
       countWork(columns.length);
-      keepBytes(ROW_BYTES + 8 * columns.length);
+      trackRetainedBytes(ROW_BYTES + 8 * columns.length);
     };
-    return eachIndex(length, visit, () => rows);
+    return interruptibleLoop(length, visit, () => rows);
   });
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileExpression } from "../compile-expression.ts";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("$rand is evaluated for each document", () => {
   let calls = 0;
@@ -18,7 +18,7 @@ test("$meta reads the metadata that stages attach to a document", () => {
 });
 
 test("operators that need JavaScript report that it is not supported", () => {
-  checkCases([
+  checkExpressionCases([
     [
       '{"$function": {"body": "f", "args": [], "lang": "js"}}',
       "{}",

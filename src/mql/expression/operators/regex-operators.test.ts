@@ -1,12 +1,12 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("regex operators report positions in code points", () => {
   const document =
     '{"a": "😀 Cafe cafe", "r": {"$regularExpression": {"pattern": "C(a)(x)?", "options": "i"}}}';
   const first = '{"match": "Ca", "idx": 2, "captures": ["a", null]}';
   const second = '{"match": "ca", "idx": 7, "captures": ["a", null]}';
-  checkCases([
+  checkExpressionCases([
     ['{"$regexFind": {"input": "$a", "regex": "$r"}}', document, first],
     ['{"$regexFindAll": {"input": "$a", "regex": "$r"}}', document, `[${first}, ${second}]`],
     ['{"$regexMatch": {"input": "$a", "regex": "CAFE$"}}', document, "false"],
@@ -23,7 +23,7 @@ test("regex operators report positions in code points", () => {
 });
 
 test("$regexMatch refuses wrong arguments", () => {
-  checkCases([
+  checkExpressionCases([
     [
       '{"$regexMatch": {"input": 1, "regex": "a"}}',
       "{}",

@@ -5,35 +5,37 @@ import { BsonRegex, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql-error.ts";
 import { compilePattern } from "../../pattern.ts";
-import type { Pattern } from "../../pattern.ts";
-import { eachIndex, finished, keepBytes } from "../../pauses.ts";
-import { Subject } from "../../regex/subject.ts";
-import type { Steps, Working } from "../../steps.ts";
-import { bytesOfValue } from "../../value-memory.ts";
-import { parametersOf, combined } from "../operator.ts";
-import type { Call, Operator, Operators } from "../operator.ts";
+import type { CompiledRegex } from "../../pattern.ts";
+import { interruptibleLoop, finishInterruptibly, trackRetainedBytes } from "../../pauses.ts";
+import { RegexSubject } from "../../regex/subject.ts";
+import type { Steps, Pausable } from "../../steps.ts";
+import { measureValueMemory } from "../../value-memory.ts";
+import { parseParameters, compositeExpression } from "../operator.ts";
+import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
-import { checkElements } from "../work.ts";
+import type { MaybeValue } from "../scope.ts";
+import { checkElementCount } from "../work.ts";
 
 /** The cost, in work units, of starting a search and building the document for its match. */
 const MATCH_WORK = 16;
 
-export const regexOperators: Operators = {
-  $regexMatch: searching(false, (text, pattern) => finished(pattern.search(text))),
-  $regexFind: searching(null, (text, pattern) => finished(firstMatch(text, pattern))),
-  $regexFindAll: searching([], (text, pattern) => {
+export const regexOperators: OperatorTable = {
+  $regexMatch: regexOperator(false, (text, pattern) => finishInterruptibly(pattern.search(text))),
+  $regexFind: regexOperator(null, (text, pattern) =>
+    finishInterruptibly(firstMatch(text, pattern)),
+  ),
+  $regexFindAll: regexOperator([], (text, pattern) => {
     const all: BsonValue[] = [];
     const found = matches(text, pattern)[Symbol.iterator]();
     const visit = (): boolean => {
       const { done, value } = found.next();
       countWork(MATCH_WORK);
       if (done === true || value === undefined) return done === true;
-      checkElements(all.push(value), "$regexFindAll");
-      keepBytes(bytesOfValue(value));
+      checkElementCount(all.push(value), "$regexFindAll");
+      trackRetainedBytes(measureValueMemory(value));
       return false;
     };
-    return eachIndex(Number.POSITIVE_INFINITY, visit, () => all);
+    return interruptibleLoop(Number.POSITIVE_INFINITY, visit, () => all);
   }),
 };
 
@@ -41,9 +43,12 @@ export const regexOperators: Operators = {
  * Declares a regex operator. `without` is its result if the input or the pattern is null or
  * missing.
  */
-function searching(without: Value, search: (text: Subject, pattern: Pattern) => Value): Operator {
+function regexOperator(
+  without: MaybeValue,
+  search: (text: RegexSubject, pattern: CompiledRegex) => MaybeValue,
+): Operator {
   return (argument, call) => {
-    const given = parametersOf(argument, call, {
+    const given = parseParameters(argument, call, {
       required: ["input", "regex"],
       optional: ["options"],
       codes: { notDocument: 51103, unknown: 31024, missing: [31022, 31023] },
@@ -51,12 +56,12 @@ function searching(without: Value, search: (text: Subject, pattern: Pattern) => 
     const [input, regex, options] = ["input", "regex", "options"].map((name) => {
       return call.scope.compile(given.get(name as "input") ?? null);
     }) as [Part, Part, Part];
-    const patterns = new Patterns();
+    const patterns = new LastPatternCache();
     if (call.scope.query.isDefinition === true && regex.isConstant) {
       const constantOf = (part: Part) => part.evaluate(new Map(), undefined);
       patterns.of(constantOf(regex), options.isConstant ? constantOf(options) : null, call);
     }
-    return combined([input, regex, options], (document, variables) => {
+    return compositeExpression([input, regex, options], (document, variables) => {
       const text = input.evaluate(document, variables);
       const own = regex.evaluate(document, variables);
       const pattern = patterns.of(own, options.evaluate(document, variables), call);
@@ -66,7 +71,7 @@ function searching(without: Value, search: (text: Subject, pattern: Pattern) => 
       }
       if (isNullish(text) || pattern === undefined) return without;
       call.scope.work.countCopies(text.length * 16);
-      const subject = new Subject(Buffer.from(text, "utf8"));
+      const subject = new RegexSubject(Buffer.from(text, "utf8"));
       const result = search(subject, pattern);
       call.scope.work.countCopies(subject.steps);
       return result;
@@ -74,14 +79,14 @@ function searching(without: Value, search: (text: Subject, pattern: Pattern) => 
   };
 }
 
-type Part = ReturnType<Call["scope"]["compile"]>;
+type Part = ReturnType<OperatorCall["scope"]["compile"]>;
 
 /** Caches the last compiled pattern, because the pattern is nearly always a constant. */
-class Patterns {
+class LastPatternCache {
   #key = "";
-  #pattern: Pattern | undefined;
+  #pattern: CompiledRegex | undefined;
 
-  of(regex: Value, options: Value, call: Call): Pattern | undefined {
+  of(regex: MaybeValue, options: MaybeValue, call: OperatorCall): CompiledRegex | undefined {
     const flags = flagsOf(regex, options, call);
     if (isNullish(regex)) return undefined;
     const text = regex instanceof BsonRegex ? regex.pattern : regex;
@@ -107,7 +112,7 @@ class Patterns {
  * Compiles a pattern. An invalid pattern has a different error code in an expression than in a
  * filter.
  */
-function patternOf(text: string, flags: string, { name }: Call): Pattern {
+function patternOf(text: string, flags: string, { name }: OperatorCall): CompiledRegex {
   try {
     return compilePattern(new BsonRegex(text, flags));
   } catch (error) {
@@ -118,7 +123,7 @@ function patternOf(text: string, flags: string, { name }: Call): Pattern {
 
 const INVALID_OPTION = 51108;
 
-function flagsOf(regex: Value, options: Value, { name }: Call): string {
+function flagsOf(regex: MaybeValue, options: MaybeValue, { name }: OperatorCall): string {
   const own = regex instanceof BsonRegex ? regex.options : "";
   if (isNullish(options)) return own;
   if (typeof options !== "string") {
@@ -138,7 +143,7 @@ function flagsOf(regex: Value, options: Value, { name }: Call): string {
   throw mqlError(51107, `${name}: ${text}`);
 }
 
-function* firstMatch(text: Subject, pattern: Pattern): Working<Value> {
+function* firstMatch(text: RegexSubject, pattern: CompiledRegex): Pausable<MaybeValue> {
   for (const match of matches(text, pattern)) {
     if (match !== undefined) return match;
     yield undefined;
@@ -146,7 +151,7 @@ function* firstMatch(text: Subject, pattern: Pattern): Working<Value> {
   return null;
 }
 
-function* matches(text: Subject, pattern: Pattern): Steps<BsonDocument> {
+function* matches(text: RegexSubject, pattern: CompiledRegex): Steps<BsonDocument> {
   const { bytes } = text;
   let offset = 0;
   let point = 0;

@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("set operators ignore order and duplicates", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$setEquals": [["a", "b", "a"], ["b", "a"]]}', "{}", "true"],
     ['{"$setEquals": [[1, 2], [1, 3]]}', "{}", "false"],
     [
@@ -23,7 +23,7 @@ test("set operators ignore order and duplicates", () => {
 });
 
 test("set operators reject operands that are not arrays", () => {
-  checkCases([
+  checkExpressionCases([
     [
       '{"$setEquals": [[1], null]}',
       "{}",

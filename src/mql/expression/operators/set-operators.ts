@@ -4,30 +4,39 @@ import { isArray, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { LargeMap } from "../../large-map.ts";
 import { mqlError } from "../../mql-error.ts";
-import { eachIndex, finished, isTurnDue, keepBytes } from "../../pauses.ts";
-import { keyIfSmall, keyInSteps } from "../../pipeline/group-key.ts";
+import {
+  interruptibleLoop,
+  finishInterruptibly,
+  shouldPause,
+  trackRetainedBytes,
+} from "../../pauses.ts";
+import { groupKeyIfSmall, groupKeyInSteps } from "../../pipeline/group-key.ts";
 import { sortedInSteps } from "../../sorted-runs.ts";
-import type { Working } from "../../steps.ts";
-import { binary, unary, variadic } from "../operator.ts";
-import type { Call, Operator, Operators } from "../operator.ts";
+import type { Pausable } from "../../steps.ts";
+import { binaryOperator, unaryOperator, variadicOperator } from "../operator.ts";
+import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
-import { isTrue } from "./condition-operators.ts";
+import type { MaybeValue } from "../scope.ts";
+import { isTruthy } from "./condition-operators.ts";
 
-export const setOperators: Operators = {
-  $setEquals: variadic((values, call) => finished(areEqual(values, counted(values, call)))),
-  $setUnion: variadic((values, call) => finished(union(values, counted(values, call)))),
-  $setIntersection: variadic((values, call) => {
-    return finished(intersection(values, counted(values, call)));
+export const setOperators: OperatorTable = {
+  $setEquals: variadicOperator((values, call) =>
+    finishInterruptibly(areEqual(values, counted(values, call))),
+  ),
+  $setUnion: variadicOperator((values, call) =>
+    finishInterruptibly(union(values, counted(values, call))),
+  ),
+  $setIntersection: variadicOperator((values, call) => {
+    return finishInterruptibly(intersection(values, counted(values, call)));
   }),
-  $setDifference: binary((a, b, call) => {
+  $setDifference: binaryOperator((a, b, call) => {
     if (isNullish(a) || isNullish(b)) return null;
     const arrays = bothOf([a, b], "$setDifference", [17048, 17049]);
-    return finished(difference(arrays, counted(arrays, call)));
+    return finishInterruptibly(difference(arrays, counted(arrays, call)));
   }),
-  $setIsSubset: binary((a, b, call) => {
+  $setIsSubset: binaryOperator((a, b, call) => {
     const arrays = bothOf([a, b], "$setIsSubset", [17046, 17042]);
-    return finished(isSubset(arrays, counted(arrays, call)));
+    return finishInterruptibly(isSubset(arrays, counted(arrays, call)));
   }),
   $allElementsTrue: elements(17040, false),
   $anyElementTrue: elements(17041, true),
@@ -46,7 +55,7 @@ const MEMBER_WORK = 8;
 /** The estimated memory use of a set member, excluding the characters of its key. */
 const MEMBER_BYTES = 100;
 
-function counted(values: readonly Value[], call: Call): Call {
+function counted(values: readonly MaybeValue[], call: OperatorCall): OperatorCall {
   for (const value of values) if (isArray(value)) call.scope.work.count(value.length);
   return call;
 }
@@ -56,22 +65,26 @@ interface Adding {
   readonly isWanted?: ((key: string) => boolean) | undefined;
 }
 
-function* setOf(array: BsonArray, { scope }: Call, adding: Adding = {}): Working<ValueSet> {
+function* setOf(
+  array: BsonArray,
+  { scope }: OperatorCall,
+  adding: Adding = {},
+): Pausable<ValueSet> {
   const { into = new LargeMap<Member>(), isWanted } = adding;
   const { collation } = scope.query;
   for (const value of array) {
-    const key = keyIfSmall(value, collation) ?? (yield* keyInSteps(value, collation));
+    const key = groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation));
     if (into.get(key) === undefined && isWanted?.(key) !== false) {
       into.add(key, { key, value });
-      keepBytes(MEMBER_BYTES + key.length);
+      trackRetainedBytes(MEMBER_BYTES + key.length);
     }
     countWork(MEMBER_WORK);
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
   return into;
 }
 
-function* areEqual(values: readonly Value[], call: Call): Working<boolean> {
+function* areEqual(values: readonly MaybeValue[], call: OperatorCall): Pausable<boolean> {
   if (values.length < 2) {
     throw mqlError(17045, `$setEquals needs at least two arguments had: ${values.length}`);
   }
@@ -86,7 +99,7 @@ function* areEqual(values: readonly Value[], call: Call): Working<boolean> {
   return true;
 }
 
-function* union(values: readonly Value[], call: Call): Working<Value> {
+function* union(values: readonly MaybeValue[], call: OperatorCall): Pausable<MaybeValue> {
   const into: ValueSet = new LargeMap();
   for (const value of values) {
     if (isNullish(value)) return null;
@@ -95,7 +108,7 @@ function* union(values: readonly Value[], call: Call): Working<Value> {
   return yield* sorted(into.values());
 }
 
-function* intersection(values: readonly Value[], call: Call): Working<Value> {
+function* intersection(values: readonly MaybeValue[], call: OperatorCall): Pausable<MaybeValue> {
   let common: readonly Member[] | undefined;
   for (const value of values) {
     if (isNullish(value)) return null;
@@ -105,41 +118,41 @@ function* intersection(values: readonly Value[], call: Call): Working<Value> {
   return yield* sorted(common ?? []);
 }
 
-function* within(members: readonly Member[], set: ValueSet): Working<readonly Member[]> {
+function* within(members: readonly Member[], set: ValueSet): Pausable<readonly Member[]> {
   const found: Member[] = [];
   for (const member of members) {
     if (set.get(member.key) !== undefined) found.push(member);
     countWork(MEMBER_WORK);
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
   return found;
 }
 
 type Pair = readonly [BsonArray, BsonArray];
 
-function* difference([from, without]: Pair, call: Call): Working<BsonArray> {
+function* difference([from, without]: Pair, call: OperatorCall): Pausable<BsonArray> {
   const removed = yield* setOf(without, call);
   const rest = yield* setOf(from, call, { isWanted: (key) => removed.get(key) === undefined });
   return rest.values().map(({ value }) => value);
 }
 
-function* isSubset(arrays: Pair, call: Call): Working<boolean> {
+function* isSubset(arrays: Pair, call: OperatorCall): Pausable<boolean> {
   return (yield* difference(arrays, call)).length === 0;
 }
 
-function* sorted(members: readonly Member[]): Working<BsonArray> {
+function* sorted(members: readonly Member[]): Pausable<BsonArray> {
   const inOrder = yield* sortedInSteps(members, (a, b) => (a.key < b.key ? -1 : 1));
   return inOrder.map(({ value }) => value);
 }
 
-function operandOf(value: Value, name: string, code: number): BsonArray {
+function operandOf(value: MaybeValue, name: string, code: number): BsonArray {
   if (isArray(value)) return value;
   const text = `All operands of ${name} must be arrays. One argument is of type`;
   throw mqlError(code, `${text}: ${typeName(value)}`);
 }
 
 function bothOf(
-  values: readonly [Value, Value],
+  values: readonly [MaybeValue, MaybeValue],
   name: string,
   codes: readonly [number, number],
 ): readonly [BsonArray, BsonArray] {
@@ -157,12 +170,12 @@ function bothOf(
  * value is `decisive`.
  */
 function elements(code: number, decisive: boolean): Operator {
-  return unary((value, { name }) => {
+  return unaryOperator((value, { name }) => {
     if (!isArray(value)) {
       throw mqlError(code, `${name}'s argument must be an array, but is ${typeName(value)}`);
     }
     let isDecided = false;
-    const visit = (at: number): boolean => (isDecided = isTrue(value[at]) === decisive);
-    return eachIndex(value.length, visit, () => isDecided === decisive);
+    const visit = (at: number): boolean => (isDecided = isTruthy(value[at]) === decisive);
+    return interruptibleLoop(value.length, visit, () => isDecided === decisive);
   });
 }

@@ -1,9 +1,9 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("$concat, $toLower, $toUpper and $strcasecmp", () => {
   const document = '{"t": {"$date": "2024-01-31T10:00:00Z"}, "d": 5.0}';
-  checkCases([
+  checkExpressionCases([
     ['{"$concat": ["a", "b", "ü"]}', "{}", '"abü"'],
     ['{"$concat": ["a", "$nope"]}', "{}", "null"],
     ['{"$concat": ["a", 1]}', "{}", "16702 $concat only supports strings, not int"],
@@ -19,7 +19,7 @@ test("$concat, $toLower, $toUpper and $strcasecmp", () => {
 });
 
 test("lengths and positions count bytes or code points", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$strLenCP": "é€😀"}', "{}", "3"],
     ['{"$strLenBytes": "é€😀"}', "{}", "9"],
     ['{"$strLenCP": null}', "{}", "34471 $strLenCP requires a string argument, found: null"],
@@ -48,7 +48,7 @@ test("lengths and positions count bytes or code points", () => {
 });
 
 test("$split, $trim and $replaceOne", () => {
-  checkCases([
+  checkExpressionCases([
     ['{"$split": ["a-b--c", "-"]}', "{}", '["a", "b", "", "c"]'],
     ['{"$split": ["$nope", "-"]}', "{}", "null"],
     ['{"$split": ["a", ""]}', "{}", "40087 $split requires a non-empty separator"],

@@ -4,42 +4,51 @@ import { isNumeric, typeName } from "../../../bson/types.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { compareUtf8 } from "../../../bson/compare.ts";
 import { mqlError } from "../../mql-error.ts";
-import { eachIndex, finished, isTurnDue, keepBytes } from "../../pauses.ts";
+import {
+  interruptibleLoop,
+  finishInterruptibly,
+  shouldPause,
+  trackRetainedBytes,
+} from "../../pauses.ts";
 import { showValue } from "../../show-value.ts";
-import type { Working } from "../../steps.ts";
-import { countPoints, offsetOfPoint } from "../code-points.ts";
-import { binary, named, unary, variadic } from "../operator.ts";
-import type { Call, Operator, Operators } from "../operator.ts";
+import type { Pausable } from "../../steps.ts";
+import { countCodePoints, offsetOfCodePoint } from "../code-points.ts";
+import { binaryOperator, namedArgsOperator, unaryOperator, variadicOperator } from "../operator.ts";
+import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
-import { textOfValue } from "../text-of-value.ts";
+import type { MaybeValue } from "../scope.ts";
+import { coerceToString } from "../text-of-value.ts";
 import { int32Of } from "../whole-argument.ts";
-import { checkElements, checkText } from "../work.ts";
+import { checkElementCount, checkStringLength } from "../work.ts";
 import { searchBounds } from "./array-operators.ts";
 
-export const stringOperators: Operators = {
-  $concat: variadic(concatenated),
-  $toLower: unary((value, call) => inCase(countedText(textOfValue(value), call), lowerCase)),
-  $toUpper: unary((value, call) => inCase(countedText(textOfValue(value), call), upperCase)),
-  $strcasecmp: binary((a, b) => compareWithoutCase(textOfValue(a), textOfValue(b))),
+export const stringOperators: OperatorTable = {
+  $concat: variadicOperator(concatenated),
+  $toLower: unaryOperator((value, call) =>
+    inCase(countedText(coerceToString(value), call), lowerCase),
+  ),
+  $toUpper: unaryOperator((value, call) =>
+    inCase(countedText(coerceToString(value), call), upperCase),
+  ),
+  $strcasecmp: binaryOperator((a, b) => compareWithoutCase(coerceToString(a), coerceToString(b))),
   $strLenBytes: length(34473, (text) => Buffer.byteLength(text)),
-  $strLenCP: length(34471, countPoints),
-  $substr: variadic(bytesWithin, { min: 3, max: 3 }),
-  $substrBytes: variadic(bytesWithin, { min: 3, max: 3 }),
-  $substrCP: variadic(pointsWithin, { min: 3, max: 3 }),
-  $indexOfBytes: variadic(indexOfBytes, { min: 2, max: 4 }),
-  $indexOfCP: variadic(indexOfPoint, { min: 2, max: 4 }),
-  $split: binary(split),
+  $strLenCP: length(34471, countCodePoints),
+  $substr: variadicOperator(bytesWithin, { min: 3, max: 3 }),
+  $substrBytes: variadicOperator(bytesWithin, { min: 3, max: 3 }),
+  $substrCP: variadicOperator(pointsWithin, { min: 3, max: 3 }),
+  $indexOfBytes: variadicOperator(indexOfBytes, { min: 2, max: 4 }),
+  $indexOfCP: variadicOperator(indexOfPoint, { min: 2, max: 4 }),
+  $split: binaryOperator(split),
   $trim: trimming("both"),
   $ltrim: trimming("start"),
   $rtrim: trimming("end"),
   $replaceOne: replacing((text, find, by) => {
     const at = text.indexOf(find);
     if (at < 0) return text;
-    checkText(text.length - find.length + by.length, "$replaceOne");
+    checkStringLength(text.length - find.length + by.length, "$replaceOne");
     return text.slice(0, at) + by + text.slice(at + find.length);
   }),
-  $replaceAll: replacing((text, find, by) => finished(replacedAll(text, find, by))),
+  $replaceAll: replacing((text, find, by) => finishInterruptibly(replacedAll(text, find, by))),
 };
 
 /** The number of characters that are processed between pause checks. */
@@ -48,12 +57,12 @@ const PIECE_LENGTH = 8_192;
 const PART_BYTES = 40;
 
 /** Counts the length of `text` as work and returns it unchanged. */
-function countedText(text: string, { scope }: Call): string {
+function countedText(text: string, { scope }: OperatorCall): string {
   scope.work.countCopies(text.length);
   return text;
 }
 
-function concatenated(values: readonly Value[], { name, scope }: Call): Value {
+function concatenated(values: readonly MaybeValue[], { name, scope }: OperatorCall): MaybeValue {
   let text = "";
   for (const value of values) {
     if (isNullish(value)) return null;
@@ -61,7 +70,7 @@ function concatenated(values: readonly Value[], { name, scope }: Call): Value {
       throw mqlError(16702, `$concat only supports strings, not ${typeName(value)}`);
     }
     text += value;
-    checkText(text.length, name);
+    checkStringLength(text.length, name);
   }
   scope.work.countCopies(text.length);
   return text;
@@ -71,24 +80,24 @@ function pieceOf(text: string, at: number): string {
   return text.slice(at * PIECE_LENGTH, (at + 1) * PIECE_LENGTH);
 }
 
-function inCase(text: string, change: (text: string) => string): Value {
+function inCase(text: string, change: (text: string) => string): MaybeValue {
   if (text.length <= PIECE_LENGTH) return change(text);
   let result = "";
   const visit = (at: number): void => void (result += change(pieceOf(text, at)));
-  return eachIndex(Math.ceil(text.length / PIECE_LENGTH), visit, () => result);
+  return interruptibleLoop(Math.ceil(text.length / PIECE_LENGTH), visit, () => result);
 }
 
-function compareWithoutCase(a: string, b: string): Value {
+function compareWithoutCase(a: string, b: string): MaybeValue {
   let order = 0;
   const visit = (at: number): boolean => {
     order = compareUtf8(upperCase(pieceOf(a, at)), upperCase(pieceOf(b, at)));
     return order !== 0;
   };
   const pieces = Math.ceil(Math.max(a.length, b.length) / PIECE_LENGTH);
-  return eachIndex(pieces, visit, () => Math.sign(order));
+  return interruptibleLoop(pieces, visit, () => Math.sign(order));
 }
 
-function* replacedAll(text: string, find: string, by: string): Working<string> {
+function* replacedAll(text: string, find: string, by: string): Pausable<string> {
   let result = "";
   // The parts are joined in batches, because a string built by millions of appends takes much more
   // memory.
@@ -96,7 +105,7 @@ function* replacedAll(text: string, find: string, by: string): Working<string> {
   let from = 0;
   let total = text.length;
   for (let at = text.indexOf(find); at >= 0;) {
-    checkText((total += by.length - find.length), "$replaceAll");
+    checkStringLength((total += by.length - find.length), "$replaceAll");
     if (parts.push(text.slice(from, at), by) >= PIECE_LENGTH) {
       result += parts.join("");
       parts = [];
@@ -106,7 +115,7 @@ function* replacedAll(text: string, find: string, by: string): Working<string> {
     if (find !== "") at = text.indexOf(find, from);
     else at = at < text.length ? at + pointLength(text, at) : -1;
     countWork(2 + (by.length >> 5));
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
   }
   return result + parts.join("") + text.slice(from);
 }
@@ -134,15 +143,15 @@ function isAscii(text: string): boolean {
 }
 
 function length(code: number, measure: (text: string) => number): Operator {
-  return unary((value, call) => {
+  return unaryOperator((value, call) => {
     if (typeof value === "string") return measure(countedText(value, call));
     throw mqlError(code, `${call.name} requires a string argument, found: ${typeName(value)}`);
   });
 }
 
-function bytesWithin([value, start, count]: readonly Value[], call: Call): Value {
+function bytesWithin([value, start, count]: readonly MaybeValue[], call: OperatorCall): MaybeValue {
   const { name } = call;
-  const bytes = Buffer.from(countedText(textOfValue(value), call));
+  const bytes = Buffer.from(countedText(coerceToString(value), call));
   const from = positionOf(start, `${name}:  starting index`, 16034);
   const wanted = positionOf(count, `${name}:  length`, 16035);
   if (from < 0) {
@@ -161,7 +170,7 @@ function bytesWithin([value, start, count]: readonly Value[], call: Call): Value
   return bytes.toString("utf8", from, end);
 }
 
-function positionOf(value: Value, what: string, code: number): number {
+function positionOf(value: MaybeValue, what: string, code: number): number {
   if (isNumeric(value)) return Math.trunc(toDouble(value)) || 0;
   throw mqlError(code, `${what} must be a numeric type (is BSON type ${typeName(value)})`);
 }
@@ -170,20 +179,23 @@ function isInsidePoint(bytes: Buffer, at: number): boolean {
   return ((bytes[at] ?? 0) & 0xc0) === 0x80;
 }
 
-function pointsWithin([value, start, count]: readonly Value[], call: Call): Value {
+function pointsWithin(
+  [value, start, count]: readonly MaybeValue[],
+  call: OperatorCall,
+): MaybeValue {
   const { name } = call;
-  const text = countedText(textOfValue(value), call);
+  const text = countedText(coerceToString(value), call);
   const from = pointOf(start, `${name}: starting index`, 34450);
   const wanted = pointOf(count, `${name}: length`, 34452);
   if (wanted < 0) throw mqlError(34454, `${name}: length must be a nonnegative integer.`);
   if (from < 0) {
     throw mqlError(34455, `${name}: the starting index must be nonnegative integer.`);
   }
-  const rest = text.slice(offsetOfPoint(text, from));
-  return rest.slice(0, offsetOfPoint(rest, wanted));
+  const rest = text.slice(offsetOfCodePoint(text, from));
+  return rest.slice(0, offsetOfCodePoint(rest, wanted));
 }
 
-function pointOf(value: Value, what: string, code: number): number {
+function pointOf(value: MaybeValue, what: string, code: number): number {
   if (!isNumeric(value)) {
     throw mqlError(code, `${what} must be a numeric type (is BSON type ${typeName(value)})`);
   }
@@ -198,8 +210,8 @@ function pointOf(value: Value, what: string, code: number): number {
  * null or missing.
  */
 function searched(
-  [text, wanted]: readonly Value[],
-  call: Call,
+  [text, wanted]: readonly MaybeValue[],
+  call: OperatorCall,
   code: number,
 ): readonly [string, string] | undefined {
   if (isNullish(text)) return undefined;
@@ -215,7 +227,7 @@ function searched(
   return [countedText(text, call), wanted];
 }
 
-function indexOfBytes(values: readonly Value[], call: Call): Value {
+function indexOfBytes(values: readonly MaybeValue[], call: OperatorCall): MaybeValue {
   const texts = searched(values, call, 40091);
   if (texts === undefined) return null;
   const [start, end] = searchBounds(values.slice(2), call.name);
@@ -224,18 +236,18 @@ function indexOfBytes(values: readonly Value[], call: Call): Value {
   return start > within.length ? -1 : within.indexOf(texts[1], start, "utf8");
 }
 
-function indexOfPoint(values: readonly Value[], call: Call): Value {
+function indexOfPoint(values: readonly MaybeValue[], call: OperatorCall): MaybeValue {
   const texts = searched(values, call, 40093);
   if (texts === undefined) return null;
   const [text, wanted] = texts;
   const [start, end] = searchBounds(values.slice(2), call.name);
-  if (start > countPoints(text)) return -1;
-  const offset = text.indexOf(wanted, offsetOfPoint(text, start));
-  const point = offset < 0 ? -1 : countPoints(text.slice(0, offset));
+  if (start > countCodePoints(text)) return -1;
+  const offset = text.indexOf(wanted, offsetOfCodePoint(text, start));
+  const point = offset < 0 ? -1 : countCodePoints(text.slice(0, offset));
   return point < end ? point : -1;
 }
 
-function split(text: Value, separator: Value, call: Call): Value {
+function split(text: MaybeValue, separator: MaybeValue, call: OperatorCall): MaybeValue {
   if (isNullish(text) || isNullish(separator)) return null;
   if (typeof text !== "string") {
     const message = "$split requires an expression that evaluates to a string as a first argument";
@@ -254,12 +266,12 @@ function split(text: Value, separator: Value, call: Call): Value {
   let from = 0;
   const visit = (): boolean => {
     const at = text.indexOf(separator, from);
-    checkElements(parts.push(text.slice(from, at < 0 ? text.length : at)), call.name);
-    keepBytes(PART_BYTES);
+    checkElementCount(parts.push(text.slice(from, at < 0 ? text.length : at)), call.name);
+    trackRetainedBytes(PART_BYTES);
     from = at + separator.length;
     return at < 0;
   };
-  return eachIndex(text.length + 1, visit, () => parts);
+  return interruptibleLoop(text.length + 1, visit, () => parts);
 }
 
 /** The characters that $trim removes by default. */
@@ -269,7 +281,7 @@ const blanks: ReadonlySet<string> = new Set(
 
 function trimming(side: "start" | "end" | "both"): Operator {
   const codes = { notDocument: 50696, unknown: 50694, missing: 50695 };
-  return named({ required: ["input"], optional: ["chars"], codes }, (given, call) => {
+  return namedArgsOperator({ required: ["input"], optional: ["chars"], codes }, (given, call) => {
     const { input, chars } = given;
     if (isNullish(input)) return null;
     if (typeof input !== "string") {
@@ -300,16 +312,16 @@ function trimming(side: "start" | "end" | "both"): Operator {
       end = last;
       return false;
     };
-    return eachIndex(input.length + 1, visit, () => input.slice(start, end));
+    return interruptibleLoop(input.length + 1, visit, () => input.slice(start, end));
   });
 }
 
-function replacing(replace: (text: string, find: string, by: string) => Value): Operator {
+function replacing(replace: (text: string, find: string, by: string) => MaybeValue): Operator {
   const parameters = {
     required: ["input", "find", "replacement"],
     codes: { notDocument: 51751, unknown: 51750, missing: [51749, 51748, 51747] },
   } as const;
-  return named(parameters, ({ input, find, replacement }, call) => {
+  return namedArgsOperator(parameters, ({ input, find, replacement }, call) => {
     const texts = [
       replaceText(input, "input", 51746),
       replaceText(find, "find", 51745),
@@ -319,7 +331,7 @@ function replacing(replace: (text: string, find: string, by: string) => Value): 
     if (text === undefined || wanted === undefined || by === undefined) return null;
     return replace(countedText(text, call), wanted, by);
 
-    function replaceText(value: Value, name: string, code: number): string | undefined {
+    function replaceText(value: MaybeValue, name: string, code: number): string | undefined {
       if (isNullish(value)) return undefined;
       if (typeof value === "string") return value;
       const message = `${call.name} requires that '${name}' be a string, found`;

@@ -1,10 +1,10 @@
 import { test } from "node:test";
-import { checkCases } from "../test-cases.ts";
+import { checkExpressionCases } from "../test-cases.ts";
 
 test("$type, formatting of doubles, sizes and timestamps", () => {
   const document =
     '{"a": {"x": 1}, "t": {"$timestamp": {"t": 5, "i": 2}}, "l": {"$numberLong": "1"}}';
-  checkCases([
+  checkExpressionCases([
     ['{"$type": "$nope"}', document, '"missing"'],
     ['{"$toString": {"$add": [0.1, 0.2]}}', document, '"0.30000000000000004"'],
     ['{"$toString": 1234567890123456789.0}', document, '"1.2345678901234568e+18"'],

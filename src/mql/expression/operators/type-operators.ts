@@ -20,14 +20,14 @@ import { binaryFormats } from "../convert-binary.ts";
 import { convertValue } from "../convert-value.ts";
 import type { ConversionTarget } from "../convert-value.ts";
 import type { Expression } from "../expression.ts";
-import { combined, parametersOf, unary } from "../operator.ts";
-import type { Call, Operator, Operators } from "../operator.ts";
+import { compositeExpression, parseParameters, unaryOperator } from "../operator.ts";
+import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
+import type { MaybeValue } from "../scope.ts";
 
 const UUID_SUBTYPE = 4;
 
-export const typeOperators: Operators = {
+export const typeOperators: OperatorTable = {
   $convert: compileConvert,
   $toBool: converting({ type: bsonTypes.boolean }),
   $toDate: converting({ type: bsonTypes.date }),
@@ -38,26 +38,26 @@ export const typeOperators: Operators = {
   $toObjectId: converting({ type: bsonTypes.objectId }),
   $toString: converting({ type: bsonTypes.string, format: "auto" }),
   $toUUID: converting({ type: bsonTypes.binary, subtype: UUID_SUBTYPE, format: "uuid" }),
-  $type: unary(typeName),
-  $isNumber: unary((value) => isNumeric(value)),
-  $binarySize: unary((value) => {
+  $type: unaryOperator(typeName),
+  $isNumber: unaryOperator((value) => isNumeric(value)),
+  $binarySize: unaryOperator((value) => {
     if (isNullish(value)) return null;
     if (typeof value === "string") return Buffer.byteLength(value);
     if (value instanceof Binary) return value.bytes.length;
     const text = "$binarySize requires a string or BinData argument, found";
     throw mqlError(51276, `${text}: ${typeName(value)}`);
   }),
-  $bsonSize: unary((value) => {
+  $bsonSize: unaryOperator((value) => {
     if (isNullish(value)) return null;
     if (isDocument(value)) return encodeDocument(value).length;
     throw mqlError(31393, `$bsonSize requires a document input, found: ${typeName(value)}`);
   }),
-  $tsSecond: ofTimestamp(5687301, ({ seconds }) => seconds),
-  $tsIncrement: ofTimestamp(5687302, ({ increment }) => increment),
+  $tsSecond: timestampPartOperator(5687301, ({ seconds }) => seconds),
+  $tsIncrement: timestampPartOperator(5687302, ({ increment }) => increment),
 };
 
-function ofTimestamp(code: number, part: (value: Timestamp) => number): Operator {
-  return unary((value, { name }) => {
+function timestampPartOperator(code: number, part: (value: Timestamp) => number): Operator {
+  return unaryOperator((value, { name }) => {
     if (isNullish(value)) return null;
     if (value instanceof Timestamp) return BigInt(part(value));
     const text = `Argument to ${name} must be a timestamp, but is`;
@@ -66,7 +66,7 @@ function ofTimestamp(code: number, part: (value: Timestamp) => number): Operator
 }
 
 function converting(target: ConversionTarget): Operator {
-  return unary((value) => (isNullish(value) ? null : convertValue(value, target)));
+  return unaryOperator((value) => (isNullish(value) ? null : convertValue(value, target)));
 }
 
 interface ConvertParts {
@@ -78,8 +78,8 @@ interface ConvertParts {
   readonly onNull: Expression | undefined;
 }
 
-function compileConvert(argument: BsonValue, call: Call): Expression {
-  const given = parametersOf(argument, call, {
+function compileConvert(argument: BsonValue, call: OperatorCall): Expression {
+  const given = parseParameters(argument, call, {
     required: ["input", "to"],
     optional: ["format", "byteOrder", "onError", "onNull"],
   });
@@ -96,8 +96,9 @@ function compileConvert(argument: BsonValue, call: Call): Expression {
     onNull: part("onNull"),
   };
   const all = Object.values(parts).filter((each) => each !== undefined) as Expression[];
-  return combined(all, (document, variables) => {
-    const valueOf = (each: Expression | undefined): Value => each?.evaluate(document, variables);
+  return compositeExpression(all, (document, variables) => {
+    const valueOf = (each: Expression | undefined): MaybeValue =>
+      each?.evaluate(document, variables);
     const value = valueOf(parts.input);
     const to = valueOf(parts.to);
     const target = isNullish(to)
@@ -115,7 +116,7 @@ function compileConvert(argument: BsonValue, call: Call): Expression {
   });
 }
 
-function targetOf(to: Value, format: Value, byteOrder: Value): ConversionTarget {
+function targetOf(to: MaybeValue, format: MaybeValue, byteOrder: MaybeValue): ConversionTarget {
   const type = isDocument(to) ? to.get("type") : to;
   const subtype = isDocument(to) ? to.get("subtype") : undefined;
   return {
@@ -126,7 +127,7 @@ function targetOf(to: Value, format: Value, byteOrder: Value): ConversionTarget 
   };
 }
 
-function typeNumber(type: Value): number {
+function typeNumber(type: MaybeValue): number {
   if (typeof type === "string") {
     // "missing" is a type to which nothing can be converted.
     const known = type === "missing" ? 0 : bsonTypeByName(type);

@@ -1,13 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { BoxTree, doOverlap, probeAround } from "./box-tree.ts";
-import type { Box } from "./box-tree.ts";
+import { BoxTree, boxesOverlap, searchRegionAround } from "./box-tree.ts";
+import type { BoundingBox } from "./box-tree.ts";
 
 const number = fc.integer({ min: -10, max: 10 }).map((tenths) => tenths / 10);
-const cube = fc.record({ x: number, y: number, z: number }).map((at) => probeAround(at, 0.3).box);
+const cube = fc
+  .record({ x: number, y: number, z: number })
+  .map((at) => searchRegionAround(at, 0.3).box);
 const lists = fc.array(cube, { maxLength: 40, size: "max" });
-const treeOf = (boxes: readonly Box[]) => new BoxTree(boxes.length, (at) => boxes[at] as Box);
+const treeOf = (boxes: readonly BoundingBox[]) =>
+  new BoxTree(boxes.length, (at) => boxes[at] as BoundingBox);
 
 test("somePair() visits each pair of overlapping boxes once", () => {
   const property = fc.property(lists, fc.option(lists), (own, others) => {
@@ -19,7 +22,7 @@ test("somePair() visits each pair of overlapping boxes once", () => {
     });
     const wanted = own.flatMap((box, a) =>
       (others ?? own).flatMap((other, b) => {
-        return doOverlap(box, other) && (others !== null || a <= b) ? [`${a} ${b}`] : [];
+        return boxesOverlap(box, other) && (others !== null || a <= b) ? [`${a} ${b}`] : [];
       }),
     );
     assert.deepEqual(found.sort(), wanted.sort());

@@ -8,22 +8,22 @@ import { countWork } from "../../../base/work-meter.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 
 /** A bounding box: the minimum x, y and z, followed by the maximum x, y and z. */
-export type Box = readonly [number, number, number, number, number, number];
+export type BoundingBox = readonly [number, number, number, number, number, number];
 const SIDES = 6;
-const emptyBox: Box = [9, 9, 9, -9, -9, -9];
+const emptyBox: BoundingBox = [9, 9, 9, -9, -9, -9];
 
 /**
  * The padding around boxes, which lets searches find points that differ only by rounding errors.
  */
-export const MARGIN = 1e-9;
+export const BOX_MARGIN = 1e-9;
 const NODE_WORK = 0.5;
 
 /**
  * A search region. It is a box or, if `normal` is set, the box's intersection with the plane
  * through the origin that has this normal.
  */
-export interface Probe {
-  readonly box: Box;
+export interface SearchRegion {
+  readonly box: BoundingBox;
   readonly normal: Point3 | undefined;
 }
 
@@ -31,12 +31,12 @@ export interface Probe {
  * Returns how far an arc can deviate from its chord, plus MARGIN. The deviation is greatest at the
  * midpoint.
  */
-export function bulgeOf(squaredChord: number): number {
-  return MARGIN + 1 - Math.sqrt(Math.max(0, 1 - squaredChord / 4));
+export function arcBulge(squaredChord: number): number {
+  return BOX_MARGIN + 1 - Math.sqrt(Math.max(0, 1 - squaredChord / 4));
 }
 
-export function boxOfArc({ from, to }: Arc): Box {
-  const bulge = bulgeOf((from.x - to.x) ** 2 + (from.y - to.y) ** 2 + (from.z - to.z) ** 2);
+export function boxOfArc({ from, to }: Arc): BoundingBox {
+  const bulge = arcBulge((from.x - to.x) ** 2 + (from.y - to.y) ** 2 + (from.z - to.z) ** 2);
   return [
     Math.min(from.x, to.x) - bulge,
     Math.min(from.y, to.y) - bulge,
@@ -47,16 +47,16 @@ export function boxOfArc({ from, to }: Arc): Box {
   ];
 }
 
-export function probeAround({ x, y, z }: Point3, reach = 0): Probe {
-  const box: Box = [x - reach, y - reach, z - reach, x + reach, y + reach, z + reach];
+export function searchRegionAround({ x, y, z }: Point3, reach = 0): SearchRegion {
+  const box: BoundingBox = [x - reach, y - reach, z - reach, x + reach, y + reach, z + reach];
   return { box, normal: undefined };
 }
 
-export function widened(box: Box, by: number): Box {
+export function widenBox(box: BoundingBox, by: number): BoundingBox {
   return [box[0] - by, box[1] - by, box[2] - by, box[3] + by, box[4] + by, box[5] + by];
 }
 
-export function doOverlap(a: Box, b: Box): boolean {
+export function boxesOverlap(a: BoundingBox, b: BoundingBox): boolean {
   return (
     a[0] <= b[3] && a[1] <= b[4] && a[2] <= b[5] && b[0] <= a[3] && b[1] <= a[4] && b[2] <= a[5]
   );
@@ -67,7 +67,7 @@ export class BoxTree {
   readonly #leaves: number;
   readonly #boxes: Float64Array;
 
-  constructor(count: number, boxOf: (leaf: number) => Box) {
+  constructor(count: number, boxOf: (leaf: number) => BoundingBox) {
     const leaves = (this.#leaves = count <= 1 ? 1 : 1 << (32 - Math.clz32(count - 1)));
     const boxes = (this.#boxes = new Float64Array((2 * leaves - 1) * SIDES));
     for (let leaf = 0; leaf < leaves; leaf++) {
@@ -85,7 +85,7 @@ export class BoxTree {
     countWork(4 + leaves);
   }
 
-  get box(): Box {
+  get box(): BoundingBox {
     const side = (at: number): number => this.#side(1, at);
     return [side(0), side(1), side(2), side(3), side(4), side(5)];
   }
@@ -95,13 +95,13 @@ export class BoxTree {
   }
 
   /** Returns whether `test` passes for any leaf whose box intersects the probe. */
-  some(probe: Probe, test: (leaf: number) => boolean, node = 1): boolean {
+  some(probe: SearchRegion, test: (leaf: number) => boolean, node = 1): boolean {
     if (!this.#meets(node, probe)) return false;
     if (node >= this.#leaves) return test(node - this.#leaves);
     return this.some(probe, test, 2 * node) || this.some(probe, test, 2 * node + 1);
   }
 
-  #meets(node: number, { box, normal }: Probe): boolean {
+  #meets(node: number, { box, normal }: SearchRegion): boolean {
     countWork(NODE_WORK);
     let middle = 0;
     let spread = 0;

@@ -5,9 +5,9 @@
  */
 import { countWork } from "../../../base/work-meter.ts";
 import { loadS2 } from "../search-packages.ts";
-import type { Area } from "./geo-test.ts";
+import type { QueryArea } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
-import type { Origin } from "./near-distance.ts";
+import type { DistanceOrigin } from "./near-distance.ts";
 
 /**
  * The version of the mapping from values to cells. Increase it when the mapping changes, so that
@@ -24,7 +24,7 @@ export const CELLS_MAX = 5_000;
 export type CellId = bigint;
 
 /** The lower and upper bounds of the distance from an origin to the points of a cell. */
-export interface Reach {
+export interface DistanceBounds {
   readonly least: number;
   readonly most: number;
 }
@@ -42,12 +42,12 @@ export interface CellSpace {
    * Returns cells that cover the area, or undefined if this space does not support that kind of
    * area.
    */
-  covering(area: Area): readonly CellId[] | undefined;
+  covering(area: QueryArea): readonly CellId[] | undefined;
   /**
    * Returns a function that bounds a cell's distance from the origin, in the origin's unit. Returns
    * undefined if this space does not support that kind of origin.
    */
-  reachFrom(origin: Origin): ((cell: CellId) => Reach) | undefined;
+  reachFrom(origin: DistanceOrigin): ((cell: CellId) => DistanceBounds) | undefined;
 }
 
 /**
@@ -57,18 +57,18 @@ export interface CellSpace {
 export const QUERY_CELLS = 24;
 
 /** How much of a cell lies in a region. Reporting "partly" is always safe and only costs time. */
-export type Overlap = "none" | "partly" | "wholly";
+export type CellOverlap = "none" | "partly" | "wholly";
 
 export interface CoveredRegion {
   /** Cells that together contain the region. */
   readonly bound: readonly CellId[];
-  readonly overlap: (cell: CellId) => Overlap;
+  readonly overlap: (cell: CellId) => CellOverlap;
 }
 
 /** The cost, in work units, of creating one cell and its bounds in the S2 package. */
 const CELL_WORK = 200;
 
-export function cover(
+export function coverRegion(
   { bound, overlap }: CoveredRegion,
   limits: { readonly maxCells: number; readonly maxLevel?: number },
 ): readonly CellId[] {
@@ -85,7 +85,7 @@ export function cover(
 }
 
 /** Returns how a cell with the given distance bounds overlaps a disc around the origin. */
-export function overlapOfDisc({ least, most }: Reach, radius: number): Overlap {
+export function overlapOfDisc({ least, most }: DistanceBounds, radius: number): CellOverlap {
   if (least > radius) return "none";
   return most <= radius ? "wholly" : "partly";
 }
@@ -94,6 +94,6 @@ export function overlapOfDisc({ least, most }: Reach, radius: number): Overlap {
  * Returns the distance bounds of a cell whose points all lie within `radius` of a center that is
  * `distance` from the origin.
  */
-export function reachOf(distance: number, radius: number, unit = 1): Reach {
+export function distanceBoundsOf(distance: number, radius: number, unit = 1): DistanceBounds {
   return { least: unit * Math.max(0, distance - radius), most: unit * (distance + radius) };
 }

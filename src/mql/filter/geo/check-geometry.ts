@@ -8,11 +8,11 @@
 import { workMeter } from "../../../base/work-meter.ts";
 import { isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { fieldOf, partsOf, showPlace } from "./geo-value.ts";
+import { geoFieldOf, geoChildrenOf, showGeoValue } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { operandGeometry, parseGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
-import { refuse } from "./place.ts";
+import { geoError } from "./place.ts";
 import type { Polygon } from "./polygon.ts";
 import type { Ring } from "./ring.ts";
 import { ShapeSet } from "./shape-set.ts";
@@ -34,7 +34,7 @@ const WORK_PER_RING = 400;
 const WORK_MAX = 4_000_000;
 
 /** The work that validating all polygons of one document or filter may take. */
-export class CheckBudget {
+export class ValidationBudget {
   #allowed = WORK_BASE;
   #spent = 0;
 
@@ -49,7 +49,7 @@ export class CheckBudget {
     const check = (): void => {
       if (workMeter.done - start <= this.#allowed) return;
       const text = `Polygon needs more than ${this.#allowed} steps to validate`;
-      throw refuse(`${text}: use fewer rings, or fewer long edges close together`);
+      throw geoError(`${text}: use fewer rings, or fewer long edges close together`);
     };
     const fault = firstFault(polygons, (polygon) => faultOfPolygon(polygon, check));
     this.#spent = workMeter.done - start;
@@ -65,7 +65,7 @@ const validOperands = new WeakSet<BsonDocument>();
 
 /** Validates the GeoJSON in a query. Each shape is a geo operator with its argument. */
 export function checkQueryGeometries(shapes: readonly BsonDocument[]): void {
-  const budget = new CheckBudget();
+  const budget = new ValidationBudget();
   for (const shape of shapes) {
     const [argument] = shape.values();
     const value = isDocument(argument) ? argument.get("$geometry") : undefined;
@@ -76,13 +76,13 @@ export function checkQueryGeometries(shapes: readonly BsonDocument[]): void {
 }
 
 /** Throws an mqlError for GeoJSON that is not valid. */
-export function checkGeometry(value: GeoValue, budget = new CheckBudget()): void {
+export function checkGeometry(value: GeoValue, budget = new ValidationBudget()): void {
   checkParsed(value, parseGeometry(value), budget);
 }
 
-function checkParsed(value: GeoValue, { polygons }: Geometry, budget: CheckBudget): void {
+function checkParsed(value: GeoValue, { polygons }: Geometry, budget: ValidationBudget): void {
   const fault = faultOfParts(value) ?? budget.faultOf(polygons);
-  if (fault !== undefined) throw refuse(`${fault}: ${showPlace(value)}`);
+  if (fault !== undefined) throw geoError(`${fault}: ${showGeoValue(value)}`);
 }
 
 function firstFault<T>(
@@ -97,14 +97,14 @@ function firstFault<T>(
 }
 
 function faultOfParts(value: GeoValue): string | undefined {
-  const type = String(fieldOf(value, "type"));
+  const type = String(geoFieldOf(value, "type"));
   const name = type === "GeometryCollection" ? "geometries" : "coordinates";
-  const parts = fieldOf(value, name);
-  const [first] = partsOf(parts);
+  const parts = geoFieldOf(value, name);
+  const [first] = geoChildrenOf(parts);
   if (first === undefined) return `${type} ${name} must have at least 1 element`;
   if (name === "coordinates") return undefined;
-  return firstFault(partsOf(parts), (each) => {
-    const isNested = fieldOf(each, "type") === type;
+  return firstFault(geoChildrenOf(parts), (each) => {
+    const isNested = geoFieldOf(each, "type") === type;
     return isNested ? "GeometryCollections cannot be nested" : faultOfParts(each);
   });
 }

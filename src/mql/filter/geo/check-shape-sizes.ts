@@ -2,7 +2,7 @@
 import { isDocumentOrArray } from "../../../bson/compare.ts";
 import { isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { refuse } from "./place.ts";
+import { geoError } from "./place.ts";
 
 const VERTICES_MAX = 150_000;
 const RINGS_MAX = 5_000;
@@ -30,5 +30,5 @@ export function checkShapeSizes(shapes: readonly BsonDocument[]): void {
   for (const shape of shapes) count(shape);
   if (vertices <= VERTICES_MAX && rings <= RINGS_MAX) return;
   const found = `Shapes of a filter have ${vertices} vertices in ${rings} rings or lines`;
-  throw refuse(`${found}: expected at most ${VERTICES_MAX} vertices and ${RINGS_MAX} rings`);
+  throw geoError(`${found}: expected at most ${VERTICES_MAX} vertices and ${RINGS_MAX} rings`);
 }

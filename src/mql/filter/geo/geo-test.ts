@@ -6,28 +6,28 @@ import { countWork } from "../../../base/work-meter.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { bsonTypes, isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { Working } from "../../steps.ts";
+import type { Pausable } from "../../steps.ts";
 import type { ValueTest } from "../value-test.ts";
-import { geoValueAt, showPlace } from "./geo-value.ts";
+import { geoValueAt, showGeoValue } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { decided, isSliceOver } from "./geo-work.ts";
+import { runGeoSteps, isSliceOver } from "./geo-work.ts";
 import { operandGeometry, storedGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
-import { isOnEarth, parsePlace, placeOf, refuse } from "./place.ts";
-import type { Place } from "./place.ts";
-import { doIntersect, isWithin, isWithinAngle } from "./relations.ts";
-import { pointAt } from "./sphere.ts";
+import { isValidLngLat, parseCoordinates, coordinatesOf, geoError } from "./place.ts";
+import type { Coordinates } from "./place.ts";
+import { geometriesIntersect, isWithinPolygons, isWithinAngle } from "./relations.ts";
+import { pointFromLngLat } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
 /** The region in which a geo condition can match locations. */
-export type Area =
+export type QueryArea =
   | { readonly kind: "geometry"; readonly geometry: Geometry }
   | { readonly kind: "cap"; readonly center: Point3; readonly radius: number }
-  | { readonly kind: "box"; readonly low: Place; readonly high: Place };
+  | { readonly kind: "box"; readonly low: Coordinates; readonly high: Coordinates };
 
 interface GeoCondition {
   readonly test: ValueTest;
-  readonly area: Area;
+  readonly area: QueryArea;
 }
 
 /** Compiles a geo condition. `shape` is the operator with its argument. */
@@ -37,31 +37,34 @@ export function geoTest(shape: BsonDocument): ValueTest {
 
 export function geoCondition(shape: BsonDocument): GeoCondition {
   const [[operator, argument] = ["", null]] = shape;
-  if (!isDocument(argument)) throw refuse(`${operator} must be an object: ${showPlace(argument)}`);
+  if (!isDocument(argument))
+    throw geoError(`${operator} must be an object: ${showGeoValue(argument)}`);
   const [name = ""] = [...argument.keys()].filter((each) => each !== "$uniqueDocs");
   const value = argument.get(name) as BsonValue;
   if (operator === "$geoIntersects") {
     if (name !== "$geometry") {
-      throw refuse(`$geoIntersect not supported with provided geometry: ${showPlace(argument)}`);
+      throw geoError(
+        `$geoIntersect not supported with provided geometry: ${showGeoValue(argument)}`,
+      );
     }
     const geometry = queryGeometry(value);
-    return onSphere({ kind: "geometry", geometry }, (own) => doIntersect(own, geometry));
+    return onSphere({ kind: "geometry", geometry }, (own) => geometriesIntersect(own, geometry));
   }
   const make = shapes.get(name);
-  if (make === undefined) throw refuse(`unknown geo specifier: ${name}: ${showPlace(value)}`);
+  if (make === undefined) throw geoError(`unknown geo specifier: ${name}: ${showGeoValue(value)}`);
   return make(value);
 }
 
 function queryGeometry(value: BsonValue): Geometry {
   if (isDocument(value)) return operandGeometry(value);
-  throw refuse(`$geometry must be an object: ${showPlace(value)}`);
+  throw geoError(`$geometry must be an object: ${showGeoValue(value)}`);
 }
 
 /** Wraps a predicate that can pause as a value test. Only documents and arrays can match. */
-export function placeTest(holds: (value: GeoValue) => Working<boolean>): ValueTest {
+export function locationTest(holds: (value: GeoValue) => Pausable<boolean>): ValueTest {
   return (bytes, type, at) => {
     if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
-    return decided(holdsAt(holds, () => geoValueAt(bytes, type, at)));
+    return runGeoSteps(holdsAt(holds, () => geoValueAt(bytes, type, at)));
   };
 }
 
@@ -70,33 +73,36 @@ export function placeTest(holds: (value: GeoValue) => Working<boolean>): ValueTe
  * that has finished.
  */
 function* holdsAt(
-  holds: (value: GeoValue) => Working<boolean>,
+  holds: (value: GeoValue) => Pausable<boolean>,
   read: () => GeoValue,
-): Working<boolean> {
+): Pausable<boolean> {
   return yield* holds(read());
 }
 
-type GeometryTest = (geometry: Geometry) => Working<boolean>;
+type GeometryTest = (geometry: Geometry) => Pausable<boolean>;
 
-function* holdsOnSphere(value: GeoValue, holds: GeometryTest): Working<boolean> {
+function* holdsOnSphere(value: GeoValue, holds: GeometryTest): Pausable<boolean> {
   const geometry = yield* storedGeometry(value);
   return geometry !== undefined && (yield* holds(geometry));
 }
 
-function* holdsOnPlane(value: GeoValue, holds: (place: Place) => boolean): Working<boolean> {
+function* holdsOnPlane(value: GeoValue, holds: (place: Coordinates) => boolean): Pausable<boolean> {
   if (isSliceOver()) yield undefined;
-  const place = placeOf(value);
+  const place = coordinatesOf(value);
   return place !== undefined && holds(place);
 }
 
-function onSphere(area: Area, holds: GeometryTest): GeoCondition {
-  const test = placeTest((value) => holdsOnSphere(value, holds));
+function onSphere(area: QueryArea, holds: GeometryTest): GeoCondition {
+  const test = locationTest((value) => holdsOnSphere(value, holds));
   return { test, area };
 }
 
 /** Builds a planar condition whose area is the bounding box of `corners`. */
-function onPlane(corners: readonly Place[], holds: (place: Place) => boolean): GeoCondition {
-  const test = placeTest((value) => holdsOnPlane(value, holds));
+function onPlane(
+  corners: readonly Coordinates[],
+  holds: (place: Coordinates) => boolean,
+): GeoCondition {
+  const test = locationTest((value) => holdsOnPlane(value, holds));
   const low = corners.reduce((a, b) => ({ x: Math.min(a.x, b.x), y: Math.min(a.y, b.y) }));
   const high = corners.reduce((a, b) => ({ x: Math.max(a.x, b.x), y: Math.max(a.y, b.y) }));
   return { test, area: { kind: "box", low, high } };
@@ -114,21 +120,21 @@ function withinGeometry(value: BsonValue): GeoCondition {
   const geometry = queryGeometry(value);
   const { points, lines, polygons } = geometry;
   if (polygons.length === 0 || points.length > 0 || lines.length > 0) {
-    throw refuse(`$within not supported with provided geometry: ${showPlace(value)}`);
+    throw geoError(`$within not supported with provided geometry: ${showGeoValue(value)}`);
   }
-  return onSphere({ kind: "geometry", geometry }, (own) => isWithin(own, polygons));
+  return onSphere({ kind: "geometry", geometry }, (own) => isWithinPolygons(own, polygons));
 }
 
 /** Returns the components of a legacy shape, which can be written as an array or as a document. */
 function partsOf(value: BsonValue): BsonArray {
   if (isArray(value)) return value;
   if (isDocument(value)) return [...value.values()];
-  throw refuse(`Point must be an array or object: ${showPlace(value)}`);
+  throw geoError(`Point must be an array or object: ${showGeoValue(value)}`);
 }
 
 function withinBox(value: BsonValue): GeoCondition {
-  const [a, b] = partsOf(value).map(parsePlace);
-  if (a === undefined || b === undefined) throw refuse("Box must have two points");
+  const [a, b] = partsOf(value).map(parseCoordinates);
+  if (a === undefined || b === undefined) throw geoError("Box must have two points");
   const left = Math.min(a.x, b.x);
   const right = Math.max(a.x, b.x);
   const low = Math.min(a.y, b.y);
@@ -137,16 +143,16 @@ function withinBox(value: BsonValue): GeoCondition {
 }
 
 function withinPolygon(value: BsonValue): GeoCondition {
-  const corners = partsOf(value).map(parsePlace);
-  if (corners.length < 3) throw refuse("Polygon must have at least 3 points");
+  const corners = partsOf(value).map(parseCoordinates);
+  if (corners.length < 3) throw geoError("Polygon must have at least 3 points");
   return onPlane(corners, (place) => isInside(place, corners));
 }
 
 /** Returns whether a point is in a planar polygon. Points on an edge count as inside. */
-function isInside({ x, y }: Place, corners: readonly Place[]): boolean {
+function isInside({ x, y }: Coordinates, corners: readonly Coordinates[]): boolean {
   countWork(corners.length / 4);
   let inside = false;
-  let from = corners.at(-1) as Place;
+  let from = corners.at(-1) as Coordinates;
   for (const to of corners) {
     const side = (to.x - from.x) * (y - from.y) - (to.y - from.y) * (x - from.x);
     const isBeside =
@@ -161,15 +167,18 @@ function isInside({ x, y }: Place, corners: readonly Place[]): boolean {
   return inside;
 }
 
-function circleOf(value: BsonValue): { readonly center: Place; readonly radius: number } {
+function circleOf(value: BsonValue): { readonly center: Coordinates; readonly radius: number } {
   const [center, radius] = partsOf(value);
   if (!isNumeric(radius) || !(toDouble(radius) >= 0)) {
-    throw refuse(`radius must be a non-negative number: ${showPlace(value)}`);
+    throw geoError(`radius must be a non-negative number: ${showGeoValue(value)}`);
   }
-  return { center: parsePlace(center), radius: toDouble(radius) };
+  return { center: parseCoordinates(center), radius: toDouble(radius) };
 }
 
-export function boxAround({ x, y }: Place, radius: number): Area & { readonly kind: "box" } {
+export function boxAround(
+  { x, y }: Coordinates,
+  radius: number,
+): QueryArea & { readonly kind: "box" } {
   const low = { x: x - radius, y: y - radius };
   const high = { x: x + radius, y: y + radius };
   return { kind: "box", low, high };
@@ -183,11 +192,11 @@ function withinCircle(value: BsonValue): GeoCondition {
 
 function withinCap(value: BsonValue): GeoCondition {
   const { center, radius } = circleOf(value);
-  if (!isOnEarth(center)) {
+  if (!isValidLngLat(center)) {
     const shown = `lng: ${center.x} lat: ${center.y}`;
-    throw refuse(`Longitude/latitude is out of bounds, ${shown}`);
+    throw geoError(`Longitude/latitude is out of bounds, ${shown}`);
   }
-  const middle = pointAt(center.x, center.y);
+  const middle = pointFromLngLat(center.x, center.y);
   const area = { kind: "cap", center: middle, radius } as const;
   return onSphere(area, (geometry) => isWithinAngle(geometry, middle, radius));
 }

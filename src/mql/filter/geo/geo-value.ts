@@ -18,7 +18,7 @@ const SHOWN_VALUES_MAX = 200;
 /**
  * A document or array that has not been decoded. It is valid only as long as the underlying buffer.
  */
-export class Encoded {
+export class EncodedGeoValue {
   readonly raw: RawValue;
 
   constructor({ bytes, type, at, end }: RawValue) {
@@ -30,36 +30,40 @@ export class Encoded {
   }
 }
 
-export type GeoValue = BsonValue | Encoded;
+export type GeoValue = BsonValue | EncodedGeoValue;
 
 export function geoValueOf(raw: RawValue): GeoValue {
   const isNested = raw.type === bsonTypes.document || raw.type === bsonTypes.array;
-  return isNested && raw.end - raw.at > DECODED_BYTES_MAX ? new Encoded(raw) : readValue(raw);
+  return isNested && raw.end - raw.at > DECODED_BYTES_MAX
+    ? new EncodedGeoValue(raw)
+    : readValue(raw);
 }
 
 export function geoValueAt(bytes: Buffer, type: number, at: number): GeoValue {
   return geoValueOf({ bytes, type, at, end: endOfValue(bytes, type, at) });
 }
 
-export function decoded(value: GeoValue): BsonValue {
-  return value instanceof Encoded ? readValue(value.raw) : value;
+export function decodeGeoValue(value: GeoValue): BsonValue {
+  return value instanceof EncodedGeoValue ? readValue(value.raw) : value;
 }
 
-export function isList(value: GeoValue | undefined): boolean {
-  return value instanceof Encoded ? value.raw.type === bsonTypes.array : isArray(value);
+export function isGeoArray(value: GeoValue | undefined): boolean {
+  return value instanceof EncodedGeoValue ? value.raw.type === bsonTypes.array : isArray(value);
 }
 
-export function isObject(value: GeoValue | undefined): boolean {
-  return value instanceof Encoded ? value.raw.type === bsonTypes.document : isDocument(value);
+export function isGeoDocument(value: GeoValue | undefined): boolean {
+  return value instanceof EncodedGeoValue
+    ? value.raw.type === bsonTypes.document
+    : isDocument(value);
 }
 
 /**
  * Returns a field of a document. If the name is repeated, the last occurrence wins, as in a decoded
  * document.
  */
-export function fieldOf(value: GeoValue | undefined, name: string): GeoValue | undefined {
-  if (!(value instanceof Encoded)) return isDocument(value) ? value.get(name) : undefined;
-  if (!isObject(value)) return undefined;
+export function geoFieldOf(value: GeoValue | undefined, name: string): GeoValue | undefined {
+  if (!(value instanceof EncodedGeoValue)) return isDocument(value) ? value.get(name) : undefined;
+  if (!isGeoDocument(value)) return undefined;
   let found: RawValue | undefined;
   for (const elements = value.elements(); elements.next(); countWork(1)) {
     const mayBe = elements.nameEnd - elements.nameAt >= name.length;
@@ -69,8 +73,8 @@ export function fieldOf(value: GeoValue | undefined, name: string): GeoValue | u
 }
 
 /** Returns the values of an array or a document. The result is empty for other types. */
-export function partsOf(value: GeoValue | undefined): Iterable<GeoValue> {
-  if (value instanceof Encoded) return encodedParts(value.elements());
+export function geoChildrenOf(value: GeoValue | undefined): Iterable<GeoValue> {
+  if (value instanceof EncodedGeoValue) return encodedParts(value.elements());
   return isArray(value) ? value : isDocument(value) ? value.values() : [];
 }
 
@@ -79,22 +83,22 @@ function* encodedParts(elements: ElementCursor): Iterable<GeoValue> {
 }
 
 /** Formats a value like showValue(), but decodes only its beginning. */
-export function showPlace(value: GeoValue | undefined): string {
+export function showGeoValue(value: GeoValue | undefined): string {
   let left = SHOWN_VALUES_MAX;
   const beginningOf = (part: GeoValue): BsonValue => {
-    if (!isList(part) && !isObject(part)) return decoded(part);
+    if (!isGeoArray(part) && !isGeoDocument(part)) return decodeGeoValue(part);
     const kept = new Map<string, BsonValue>();
     for (const [name, each] of entriesOf(part)) {
       if (left-- <= 0) break;
       kept.set(String(name), beginningOf(each));
     }
-    return isList(part) ? [...kept.values()] : kept;
+    return isGeoArray(part) ? [...kept.values()] : kept;
   };
   return showValue(value === undefined ? value : beginningOf(value));
 }
 
 function* entriesOf(value: GeoValue): Iterable<readonly [string | number, GeoValue]> {
-  if (value instanceof Encoded) {
+  if (value instanceof EncodedGeoValue) {
     for (const each = value.elements(); each.next();) yield [each.name, geoValueOf(each)];
   } else if (isArray(value) || isDocument(value)) yield* value.entries();
 }

@@ -12,10 +12,10 @@ import { paused, pausedResults } from "../../../../test/support/paused-steps.ts"
 import { workMeter } from "../../../base/work-meter.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { compileSort } from "../../compile-sort.ts";
-import { ATTEMPT_WORK, pausing, withPauses } from "../../pauses.ts";
+import { ATTEMPT_WORK_MAX, computeWithPauses, withPauses } from "../../pauses.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import { compileFilter } from "../compile-filter.ts";
-import { CheckBudget, checkGeometry } from "./check-geometry.ts";
+import { ValidationBudget, checkGeometry } from "./check-geometry.ts";
 import { geoValueAt } from "./geo-value.ts";
 import { SphereCells } from "./sphere-cells.ts";
 
@@ -47,11 +47,11 @@ test("geo conditions pause within large shapes", () => {
   ] as const;
   for (const [at, [condition, a, expected]] of cases.entries()) {
     const { matches } = compileFilter(documentOf({ a: condition }), { now: 0 });
-    const steps = pausing(matches, encoded({ a }));
+    const steps = computeWithPauses(matches, encoded({ a }));
     for (let pauses = 0; ; pauses++) {
       const before = workMeter.done;
       const { done, value } = withPauses(undefined, () => steps.next());
-      assert.ok(workMeter.done - before < 2 * ATTEMPT_WORK, `case ${at}`);
+      assert.ok(workMeter.done - before < 2 * ATTEMPT_WORK_MAX, `case ${at}`);
       if (done !== true) continue;
       assert.deepEqual([value, pauses > 3], [expected, true], `case ${at}`);
       break;
@@ -90,7 +90,7 @@ test("validation finds one wrong vertex anywhere in a ring", () => {
 
 test("quadratic validation ends with an error, also when it is spread over several shapes", () => {
   for (const shapes of [[star(20_000)], Array.from({ length: 8 }, () => star(4_000))]) {
-    const budget = new CheckBudget();
+    const budget = new ValidationBudget();
     const check = () => shapes.forEach((ring) => checkGeometry(bson(polygon(ring)), budget));
     const work = workOf(() => assert.throws(check, /more than \d+ steps to validate/));
     assert.ok(work < UNPAUSED_WORK_MAX, `${work} units`);

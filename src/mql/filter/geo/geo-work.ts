@@ -4,8 +4,14 @@
  */
 import { workMeter } from "../../../base/work-meter.ts";
 import { mqlError } from "../../mql-error.ts";
-import { completed, finished, inFrame, isInterruptible, isResumed } from "../../pauses.ts";
-import type { Working } from "../../steps.ts";
+import {
+  runOrAbandon,
+  finishInterruptibly,
+  withResumeFrame,
+  isInterruptible,
+  isResumed,
+} from "../../pauses.ts";
+import type { Pausable } from "../../steps.ts";
 
 const SLICE_WORK = 4_096;
 /** The work limit for a geo condition that cannot pause. Expressions have the same limit. */
@@ -21,13 +27,13 @@ export function isSliceOver(work = 1): boolean {
   return true;
 }
 
-type Verdict = boolean | Working<boolean>;
+type Verdict = boolean | Pausable<boolean>;
 
 function* hasVerdict<T>(
   items: Iterable<T>,
   test: (item: T) => Verdict,
   wanted: boolean,
-): Working<boolean> {
+): Pausable<boolean> {
   for (const item of items) {
     const verdict = test(item);
     if ((typeof verdict === "boolean" ? verdict : yield* verdict) === wanted) return true;
@@ -36,11 +42,14 @@ function* hasVerdict<T>(
   return false;
 }
 
-export function some<T>(items: Iterable<T>, test: (item: T) => Verdict): Working<boolean> {
+export function someInSteps<T>(items: Iterable<T>, test: (item: T) => Verdict): Pausable<boolean> {
   return hasVerdict(items, test, true);
 }
 
-export function* every<T>(items: Iterable<T>, test: (item: T) => Verdict): Working<boolean> {
+export function* everyInSteps<T>(
+  items: Iterable<T>,
+  test: (item: T) => Verdict,
+): Pausable<boolean> {
   return !(yield* hasVerdict(items, test, false));
 }
 
@@ -48,7 +57,7 @@ export function* every<T>(items: Iterable<T>, test: (item: T) => Verdict): Worki
  * Runs a generator to completion, for callers that cannot pause. The work must be linear in the
  * size of the input.
  */
-export function withoutPauses<T>(steps: Working<T>): T {
+export function runWithoutPauses<T>(steps: Pausable<T>): T {
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
@@ -59,9 +68,9 @@ export function withoutPauses<T>(steps: Working<T>): T {
  * Runs a geo test or distance computation inside a filter. It can be interrupted like an operator;
  * see pauses.ts.
  */
-export function decided<T extends boolean | number | undefined>(steps: Working<T>): T {
-  if (isResumed()) return inFrame(() => finished(steps))(undefined) as T;
-  if (isInterruptible()) return completed(steps);
+export function runGeoSteps<T extends boolean | number | undefined>(steps: Pausable<T>): T {
+  if (isResumed()) return withResumeFrame(() => finishInterruptibly(steps))(undefined) as T;
+  if (isInterruptible()) return runOrAbandon(steps);
   for (const end = workMeter.done + UNPAUSED_WORK_MAX; workMeter.done <= end;) {
     const step = steps.next();
     if (step.done === true) return step.value;

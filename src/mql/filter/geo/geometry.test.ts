@@ -2,20 +2,23 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { withoutPauses } from "./geo-work.ts";
+import { runWithoutPauses } from "./geo-work.ts";
 import { parseGeometry, storedGeometry } from "./geometry.ts";
-import { legacyPlace, placeOf } from "./place.ts";
+import { legacyCoordinates, coordinatesOf } from "./place.ts";
 
 function valueOf(text: string): BsonValue | undefined {
   return parseExtendedDocument(`{"v": ${text}}`).get("v");
 }
 
 test("locations are coordinate pairs or GeoJSON points", () => {
-  assert.deepEqual(legacyPlace(valueOf("[1, 2.5]")), { x: 1, y: 2.5 });
-  assert.deepEqual(legacyPlace(valueOf('{"lng": 1, "lat": 2}')), { x: 1, y: 2 });
-  assert.deepEqual(placeOf(valueOf('{"type": "Point", "coordinates": [1, 2]}')), { x: 1, y: 2 });
+  assert.deepEqual(legacyCoordinates(valueOf("[1, 2.5]")), { x: 1, y: 2.5 });
+  assert.deepEqual(legacyCoordinates(valueOf('{"lng": 1, "lat": 2}')), { x: 1, y: 2 });
+  assert.deepEqual(coordinatesOf(valueOf('{"type": "Point", "coordinates": [1, 2]}')), {
+    x: 1,
+    y: 2,
+  });
   for (const text of ["[1]", '"x"', '["a", 1]', '{"type": "LineString", "coordinates": [1, 2]}']) {
-    assert.equal(placeOf(valueOf(text)), undefined, text);
+    assert.equal(coordinatesOf(valueOf(text)), undefined, text);
   }
 });
 
@@ -49,6 +52,6 @@ test("parseGeometry() parses all GeoJSON types", () => {
 
 test("an invalid stored value has no geometry", () => {
   for (const text of ['{"type": "Polygon", "coordinates": [[[0, 0]]]}', "[181, 0]", "5"]) {
-    assert.equal(withoutPauses(storedGeometry(valueOf(text) ?? null)), undefined, text);
+    assert.equal(runWithoutPauses(storedGeometry(valueOf(text) ?? null)), undefined, text);
   }
 });

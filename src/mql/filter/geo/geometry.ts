@@ -3,16 +3,16 @@ import { isCronosError } from "../../../base/errors.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import { countWork } from "../../../base/work-meter.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import type { Working } from "../../steps.ts";
-import { fieldOf, isList, isObject, partsOf, showPlace } from "./geo-value.ts";
+import type { Pausable } from "../../steps.ts";
+import { geoFieldOf, isGeoArray, isGeoDocument, geoChildrenOf, showGeoValue } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { isSliceOver, withoutPauses } from "./geo-work.ts";
-import { parseLine, parseRing } from "./parse-path.ts";
-import type { Path } from "./path.ts";
-import { isOnEarth, legacyPlace, parsePoint, refuse } from "./place.ts";
+import { isSliceOver, runWithoutPauses } from "./geo-work.ts";
+import { parseLineString, parseRing } from "./parse-path.ts";
+import type { Polyline } from "./path.ts";
+import { isValidLngLat, legacyCoordinates, parsePoint, geoError } from "./place.ts";
 import { Polygon } from "./polygon.ts";
 import type { Ring } from "./ring.ts";
-import { pointAt } from "./sphere.ts";
+import { pointFromLngLat } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
 const POINT_WORK = 4;
@@ -22,13 +22,13 @@ const ERROR_WORK = 400;
 /** The points, lines and polygons on the sphere that make up a value. */
 export interface Geometry {
   readonly points: Point3[];
-  readonly lines: Path[];
+  readonly lines: Polyline[];
   readonly polygons: Polygon[];
 }
 
 /** Parses a field of a stored document. Returns undefined if it is not a valid geometry. */
-export function* storedGeometry(value: GeoValue): Working<Geometry | undefined> {
-  if (typeof fieldOf(value, "type") === "string") {
+export function* storedGeometry(value: GeoValue): Pausable<Geometry | undefined> {
+  if (typeof geoFieldOf(value, "type") === "string") {
     const geometry: Geometry = { points: [], lines: [], polygons: [] };
     try {
       yield* addGeometry(geometry, value);
@@ -40,15 +40,15 @@ export function* storedGeometry(value: GeoValue): Working<Geometry | undefined> 
     const { points, lines, polygons } = geometry;
     return points.length + lines.length + polygons.length > 0 ? geometry : undefined;
   }
-  const place = legacyPlace(value);
-  if (place === undefined || !isOnEarth(place)) return undefined;
-  return { points: [pointAt(place.x, place.y)], lines: [], polygons: [] };
+  const place = legacyCoordinates(value);
+  if (place === undefined || !isValidLngLat(place)) return undefined;
+  return { points: [pointFromLngLat(place.x, place.y)], lines: [], polygons: [] };
 }
 
 /** Parses GeoJSON of any type. Throws an mqlError if it is malformed. See also checkGeometry(). */
 export function parseGeometry(value: GeoValue): Geometry {
   const geometry: Geometry = { points: [], lines: [], polygons: [] };
-  withoutPauses(addGeometry(geometry, value));
+  runWithoutPauses(addGeometry(geometry, value));
   return geometry;
 }
 
@@ -66,38 +66,38 @@ export function operandGeometry(value: BsonDocument): Geometry {
 const strictCrs = "urn:x-mongodb:crs:strictwinding:EPSG:4326";
 const knownCrs = new Set(["EPSG:4326", "urn:ogc:def:crs:OGC:1.3:CRS84", strictCrs]);
 
-export function isStrict(value: GeoValue): boolean {
-  const crs = fieldOf(value, "crs");
+export function hasStrictWinding(value: GeoValue): boolean {
+  const crs = geoFieldOf(value, "crs");
   if (crs === undefined) return false;
-  const name = fieldOf(fieldOf(crs, "properties"), "name");
+  const name = geoFieldOf(geoFieldOf(crs, "properties"), "name");
   if (typeof name === "string" && knownCrs.has(name)) return name === strictCrs;
-  throw refuse(`Unknown CRS name: ${showPlace(name)}`);
+  throw geoError(`Unknown CRS name: ${showGeoValue(name)}`);
 }
 
-function* addGeometry(geometry: Geometry, value: GeoValue): Working<void> {
-  const type = fieldOf(value, "type");
-  const parts = fieldOf(value, type === "GeometryCollection" ? "geometries" : "coordinates");
+function* addGeometry(geometry: Geometry, value: GeoValue): Pausable<void> {
+  const type = geoFieldOf(value, "type");
+  const parts = geoFieldOf(value, type === "GeometryCollection" ? "geometries" : "coordinates");
   const { points, lines, polygons } = geometry;
-  if (parts === undefined || !isList(parts)) {
+  if (parts === undefined || !isGeoArray(parts)) {
     const name = type === "GeometryCollection" ? "geometries" : "coordinates";
-    throw refuse(`GeoJSON ${name} must be an array: ${showPlace(value)}`);
+    throw geoError(`GeoJSON ${name} must be an array: ${showGeoValue(value)}`);
   }
-  const isOutside = isStrict(value);
+  const isOutside = hasStrictWinding(value);
   switch (type) {
     case "Point":
       points.push(parsePoint(parts));
       return;
     case "MultiPoint":
-      for (const each of partsOf(parts)) {
+      for (const each of geoChildrenOf(parts)) {
         points.push(parsePoint(each));
         if (isSliceOver(POINT_WORK)) yield undefined;
       }
       return;
     case "LineString":
-      lines.push(yield* parseLine(parts));
+      lines.push(yield* parseLineString(parts));
       return;
     case "MultiLineString":
-      for (const each of listsOf(parts, value)) lines.push(yield* parseLine(each));
+      for (const each of listsOf(parts, value)) lines.push(yield* parseLineString(each));
       return;
     case "Polygon":
       polygons.push(yield* parsePolygon(parts, isOutside));
@@ -106,28 +106,28 @@ function* addGeometry(geometry: Geometry, value: GeoValue): Working<void> {
       for (const each of listsOf(parts, value)) polygons.push(yield* parsePolygon(each, isOutside));
       return;
     case "GeometryCollection":
-      for (const each of partsOf(parts)) {
-        if (!isObject(each)) throw refuse(`Element is not an object: ${showPlace(each)}`);
+      for (const each of geoChildrenOf(parts)) {
+        if (!isGeoDocument(each)) throw geoError(`Element is not an object: ${showGeoValue(each)}`);
         yield* addGeometry(geometry, each);
         if (isSliceOver(POINT_WORK)) yield undefined;
       }
       return;
     default:
-      throw refuse(`Unknown GeoJSON type: ${showPlace(value)}`);
+      throw geoError(`Unknown GeoJSON type: ${showGeoValue(value)}`);
   }
 }
 
 function* listsOf(value: GeoValue, all: GeoValue): Iterable<GeoValue> {
-  for (const each of partsOf(value)) {
-    if (isList(each)) yield each;
-    else throw refuse(`GeoJSON coordinates must be an array of arrays: ${showPlace(all)}`);
+  for (const each of geoChildrenOf(value)) {
+    if (isGeoArray(each)) yield each;
+    else throw geoError(`GeoJSON coordinates must be an array of arrays: ${showGeoValue(all)}`);
   }
 }
 
-function* parsePolygon(value: GeoValue, isStrictlyWound: boolean): Working<Polygon> {
+function* parsePolygon(value: GeoValue, isStrictlyWound: boolean): Pausable<Polygon> {
   const rings: Ring[] = [];
-  for (const each of partsOf(value)) rings.push(yield* parseRing(each));
+  for (const each of geoChildrenOf(value)) rings.push(yield* parseRing(each));
   const [shell] = rings;
-  if (shell === undefined) throw refuse("Polygon has no loops.");
+  if (shell === undefined) throw geoError("Polygon has no loops.");
   return new Polygon(shell, rings.slice(1), isStrictlyWound && !shell.isCounterclockwise());
 }

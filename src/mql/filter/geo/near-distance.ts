@@ -7,20 +7,20 @@ import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { showField, showValue } from "../../show-value.ts";
-import type { Working } from "../../steps.ts";
+import type { Pausable } from "../../steps.ts";
 import type { ValueTest } from "../value-test.ts";
-import { placeTest } from "./geo-test.ts";
+import { locationTest } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { storedGeometry } from "./geometry.ts";
-import { parsePlace, parsePoint, placeOf, refuse } from "./place.ts";
-import type { Place } from "./place.ts";
-import { angleTo } from "./relations.ts";
-import { EARTH_METERS } from "./sphere.ts";
+import { parseCoordinates, parsePoint, coordinatesOf, geoError } from "./place.ts";
+import type { Coordinates } from "./place.ts";
+import { angleToGeometry } from "./relations.ts";
+import { EARTH_RADIUS_METERS } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
 const operators = new Set(["$near", "$nearSphere", "$geoNear"]);
 
-export function isNear(shape: BsonDocument): boolean {
+export function isNearCondition(shape: BsonDocument): boolean {
   const [first = ""] = shape.keys();
   return operators.has(first);
 }
@@ -33,18 +33,18 @@ export function indexKindsFor(conditions: BsonDocument): readonly string[] {
 }
 
 /** The point from which distances are measured. `unit` is the length of one radian. */
-export type Origin =
-  | { readonly kind: "plane"; readonly center: Place }
+export type DistanceOrigin =
+  | { readonly kind: "plane"; readonly center: Coordinates }
   | { readonly kind: "sphere"; readonly center: Point3; readonly unit: number };
 
-export interface Near {
-  readonly origin: Origin;
+export interface NearCondition {
+  readonly origin: DistanceOrigin;
   readonly least: number;
   readonly most: number;
 }
 
 /** Parses $near or $nearSphere. `conditions` holds all of the filter's operators for the field. */
-export function parseNear(conditions: BsonDocument): Near {
+export function parseNear(conditions: BsonDocument): NearCondition {
   const [[operator, argument] = ["", null]] = conditions;
   const limits = limitsOf(conditions, argument);
   const least = limitOf(limits, "$minDistance") ?? 0;
@@ -55,22 +55,25 @@ export function parseNear(conditions: BsonDocument): Near {
 /** Returns a test that matches locations within the distance limits. */
 export function nearTest(conditions: BsonDocument): ValueTest {
   const near = parseNear(conditions);
-  return placeTest((value) => isWithinLimits(value, near));
+  return locationTest((value) => isWithinLimits(value, near));
 }
 
-function* isWithinLimits(value: GeoValue, { origin, least, most }: Near): Working<boolean> {
+function* isWithinLimits(
+  value: GeoValue,
+  { origin, least, most }: NearCondition,
+): Pausable<boolean> {
   const found = yield* distanceTo(value, origin);
   return found !== undefined && found >= least && found <= most;
 }
 
 /** Returns undefined if the value is not a location. */
-export function* distanceTo(value: GeoValue, origin: Origin): Working<number | undefined> {
+export function* distanceTo(value: GeoValue, origin: DistanceOrigin): Pausable<number | undefined> {
   if (origin.kind === "plane") {
-    const place = placeOf(value);
+    const place = coordinatesOf(value);
     return place && Math.hypot(place.x - origin.center.x, place.y - origin.center.y);
   }
   const geometry = yield* storedGeometry(value);
-  return geometry && origin.unit * (yield* angleTo(geometry, origin.center));
+  return geometry && origin.unit * (yield* angleToGeometry(geometry, origin.center));
 }
 
 /** The limits are in the argument with $geometry, and otherwise beside the operator. */
@@ -80,7 +83,7 @@ function limitsOf(conditions: BsonDocument, argument: BsonValue): BsonDocument {
   const [extra] = beside;
   if (extra !== undefined) {
     const text = "geo near accepts just one argument when querying for a GeoJSON point.";
-    throw refuse(`${text} Extra field found: ${showField(...extra)}`);
+    throw geoError(`${text} Extra field found: ${showField(...extra)}`);
   }
   return checked(new Map([...argument].filter(([name]) => name !== "$geometry")));
 }
@@ -88,7 +91,7 @@ function limitsOf(conditions: BsonDocument, argument: BsonValue): BsonDocument {
 function checked(limits: BsonDocument): BsonDocument {
   for (const name of limits.keys()) {
     if (name === "$minDistance" || name === "$maxDistance") continue;
-    throw refuse(`invalid argument in geo near query: ${name}`);
+    throw geoError(`invalid argument in geo near query: ${name}`);
   }
   return limits;
 }
@@ -102,18 +105,18 @@ function thirdOf(argument: BsonValue): number | undefined {
 function limitOf(limits: BsonDocument, name: string): number | undefined {
   const value = limits.get(name);
   if (value === undefined) return undefined;
-  if (!isNumeric(value)) throw refuse(`${name} must be a number: ${showValue(value)}`);
+  if (!isNumeric(value)) throw geoError(`${name} must be a number: ${showValue(value)}`);
   const limit = toDouble(value);
   if (limit >= 0) return limit;
-  throw refuse(`${name} must be non-negative: ${showValue(value)}`);
+  throw geoError(`${name} must be non-negative: ${showValue(value)}`);
 }
 
-function originOf(operator: string, argument: BsonValue): Origin {
+function originOf(operator: string, argument: BsonValue): DistanceOrigin {
   const geometry = geometryOf(argument);
   if (geometry !== undefined) {
-    return { kind: "sphere", center: parsePoint(pointOf(geometry)), unit: EARTH_METERS };
+    return { kind: "sphere", center: parsePoint(pointOf(geometry)), unit: EARTH_RADIUS_METERS };
   }
-  if (operator === "$near") return { kind: "plane", center: parsePlace(argument) };
+  if (operator === "$near") return { kind: "plane", center: parseCoordinates(argument) };
   return { kind: "sphere", center: parsePoint(argument), unit: 1 };
 }
 
@@ -128,5 +131,5 @@ function pointOf(geometry: BsonValue): BsonValue {
     return geometry.get("coordinates") ?? null;
   }
   const shown = showValue(geometry);
-  throw refuse(`invalid point in geo near query $geometry argument: ${shown}`);
+  throw geoError(`invalid point in geo near query $geometry argument: ${shown}`);
 }

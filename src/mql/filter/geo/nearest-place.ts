@@ -7,11 +7,11 @@ import { pathTest } from "../path-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { geoValueAt } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { decided } from "./geo-work.ts";
+import { runGeoSteps } from "./geo-work.ts";
 import { distanceTo } from "./near-distance.ts";
-import type { Near } from "./near-distance.ts";
+import type { NearCondition } from "./near-distance.ts";
 
-export interface NearestPlace {
+export interface NearestLocation {
   readonly distance: number;
   readonly place: GeoValue;
 }
@@ -20,7 +20,7 @@ export interface NearestPlace {
  * Returns a function that collects the documents and arrays at a path, using the path rules of
  * filters. Any of these values may be a location.
  */
-export function placeFinder(path: string): (document: Buffer) => readonly GeoValue[] {
+export function locationFinder(path: string): (document: Buffer) => readonly GeoValue[] {
   let found: GeoValue[] = [];
   // The test always returns false, so that all values are visited.
   const collect: ValueTest = (bytes, type, at) => {
@@ -39,24 +39,24 @@ export function placeFinder(path: string): (document: Buffer) => readonly GeoVal
   };
 }
 
-export function nearestPlace(
+export function nearestLocationFinder(
   path: string,
-  near: Near,
-): (document: Buffer) => NearestPlace | undefined {
-  const placesOf = placeFinder(path);
-  return (document) => nearestOf(placesOf(document), near);
+  near: NearCondition,
+): (document: Buffer) => NearestLocation | undefined {
+  const placesOf = locationFinder(path);
+  return (document) => findNearestLocation(placesOf(document), near);
 }
 
 /**
  * Returns the nearest location, or undefined if there is none or it is outside the distance limits.
  */
-export function nearestOf(
+export function findNearestLocation(
   places: readonly GeoValue[],
-  { origin, least, most }: Near,
-): NearestPlace | undefined {
-  let nearest: NearestPlace | undefined;
+  { origin, least, most }: NearCondition,
+): NearestLocation | undefined {
+  let nearest: NearestLocation | undefined;
   for (const place of places) {
-    const distance = decided(distanceTo(place, origin));
+    const distance = runGeoSteps(distanceTo(place, origin));
     if (distance === undefined || distance > most) continue;
     if (nearest === undefined || distance < nearest.distance) nearest = { distance, place };
   }

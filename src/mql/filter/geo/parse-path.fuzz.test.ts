@@ -6,7 +6,7 @@ import { rounds } from "../../../../test/support/torture.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { showValue } from "../../show-value.ts";
-import { decoded, geoValueAt, showPlace } from "./geo-value.ts";
+import { decodeGeoValue, geoValueAt, showGeoValue } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { parseGeometry } from "./geometry.ts";
 
@@ -33,8 +33,8 @@ function outcomeOf(value: GeoValue): unknown {
 test("GeoJSON gives the same geometry or error, encoded or decoded", () => {
   const property = fc.property(shapes, (shape) => {
     const value = geoValueAt(encoded(shape), bsonTypes.document, 0);
-    assert.deepEqual(outcomeOf(value), outcomeOf(decoded(value)));
-    assert.equal(showPlace(value), showValue(decoded(value)));
+    assert.deepEqual(outcomeOf(value), outcomeOf(decodeGeoValue(value)));
+    assert.equal(showGeoValue(value), showValue(decodeGeoValue(value)));
   });
   fc.assert(property, { numRuns: rounds(500, 50_000) });
 });

@@ -3,13 +3,13 @@ import { countWork } from "../../../base/work-meter.ts";
 import type { ElementCursor } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import type { BsonArray } from "../../../bson/types.ts";
-import type { Working } from "../../steps.ts";
-import { Encoded, geoValueOf, isList, showPlace } from "./geo-value.ts";
+import type { Pausable } from "../../steps.ts";
+import { EncodedGeoValue, geoValueOf, isGeoArray, showGeoValue } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { isSliceOver } from "./geo-work.ts";
-import { Path } from "./path.ts";
-import { parsePlace, pointOfPlace, refuse } from "./place.ts";
-import type { Place } from "./place.ts";
+import { Polyline } from "./path.ts";
+import { parseCoordinates, pointFromCoordinates, geoError } from "./place.ts";
+import type { Coordinates } from "./place.ts";
 import { Ring } from "./ring.ts";
 
 /** The number of vertices that are processed between pause checks. */
@@ -17,21 +17,21 @@ const BATCH = 1_024;
 /** The cost, in work units, of allocating the arrays of a path. */
 const PATH_WORK = 30;
 
-export function* parseLine(value: GeoValue): Working<Path> {
-  const numbers = yield* readPlaces(value);
+export function* parseLineString(value: GeoValue): Pausable<Polyline> {
+  const numbers = yield* readCoordinates(value);
   yield* toVectors(numbers);
-  if (numbers.length / 3 >= 2) return new Path(numbers);
-  throw refuse(`GeoJSON LineString must have at least 2 vertices: ${showPlace(value)}`);
+  if (numbers.length / 3 >= 2) return new Polyline(numbers);
+  throw geoError(`GeoJSON LineString must have at least 2 vertices: ${showGeoValue(value)}`);
 }
 
-export function* parseRing(value: GeoValue): Working<Ring> {
-  if (!isList(value)) throw refuse("Polygon coordinates must be an array of arrays");
-  const numbers = yield* readPlaces(value);
+export function* parseRing(value: GeoValue): Pausable<Ring> {
+  if (!isGeoArray(value)) throw geoError("Polygon coordinates must be an array of arrays");
+  const numbers = yield* readCoordinates(value);
   if (numbers.length === 0 || !areEqual(numbers, 0, numbers.length - 3)) {
-    throw refuse(`Loop is not closed: ${showPlace(value)}`);
+    throw geoError(`Loop is not closed: ${showGeoValue(value)}`);
   }
   if (countDifferent(numbers) < 3) {
-    throw refuse(`Loop must have at least 3 different vertices: ${showPlace(value)}`);
+    throw geoError(`Loop must have at least 3 different vertices: ${showGeoValue(value)}`);
   }
   yield* toVectors(numbers);
   return new Ring(numbers);
@@ -41,8 +41,11 @@ export function* parseRing(value: GeoValue): Working<Ring> {
  * Reads three numbers per vertex: the longitude, the latitude and a spare slot that toVectors()
  * fills.
  */
-function* readPlaces(list: GeoValue): Working<Float64Array> {
-  const { count, next } = list instanceof Encoded ? encodedPlaces(list) : places(list as BsonArray);
+function* readCoordinates(list: GeoValue): Pausable<Float64Array> {
+  const { count, next } =
+    list instanceof EncodedGeoValue
+      ? encodedCoordinates(list)
+      : decodedCoordinates(list as BsonArray);
   const numbers = new Float64Array(3 * count);
   countWork(PATH_WORK);
   yield* inBatches(count, (from, to) => {
@@ -55,26 +58,26 @@ function* readPlaces(list: GeoValue): Working<Float64Array> {
   return numbers;
 }
 
-interface PlaceReader {
+interface CoordinateReader {
   readonly count: number;
-  readonly next: () => Place;
+  readonly next: () => Coordinates;
 }
 
-function places(list: BsonArray): PlaceReader {
+function decodedCoordinates(list: BsonArray): CoordinateReader {
   let at = 0;
-  return { count: list.length, next: () => parsePlace(list[at++]) };
+  return { count: list.length, next: () => parseCoordinates(list[at++]) };
 }
 
-function encodedPlaces(list: Encoded): PlaceReader {
+function encodedCoordinates(list: EncodedGeoValue): CoordinateReader {
   let count = 0;
   for (const each = list.elements(); each.next();) count++;
   countWork(count / 4);
   const elements = list.elements();
   const { buffer, byteOffset, length } = elements.bytes;
   const view = new DataView(buffer, byteOffset, length);
-  const next = (): Place => {
+  const next = (): Coordinates => {
     elements.next();
-    return pairOfDoubles(elements, view) ?? parsePlace(geoValueOf(elements));
+    return pairOfDoubles(elements, view) ?? parseCoordinates(geoValueOf(elements));
   };
   return { count, next };
 }
@@ -83,7 +86,10 @@ function encodedPlaces(list: Encoded): PlaceReader {
  * Reads the usual vertex, an array of two doubles, directly. The layout is an i32 length and two
  * elements, each with a type byte, a one-byte name, 00 and a double.
  */
-function pairOfDoubles({ bytes, type, at }: ElementCursor, view: DataView): Place | undefined {
+function pairOfDoubles(
+  { bytes, type, at }: ElementCursor,
+  view: DataView,
+): Coordinates | undefined {
   if (type !== bsonTypes.array) return undefined;
   if (!beginsDouble(bytes, at + 4) || !beginsDouble(bytes, at + 15)) return undefined;
   const x = view.getFloat64(at + 7, true);
@@ -96,10 +102,13 @@ function beginsDouble(bytes: Buffer, at: number): boolean {
 }
 
 /** Converts longitudes and latitudes to unit vectors in place. */
-function toVectors(numbers: Float64Array): Working<void> {
+function toVectors(numbers: Float64Array): Pausable<void> {
   return inBatches(numbers.length / 3, (from, to) => {
     for (let at = 3 * from; at < 3 * to; at += 3) {
-      const { x, y, z } = pointOfPlace({ x: numbers[at] as number, y: numbers[at + 1] as number });
+      const { x, y, z } = pointFromCoordinates({
+        x: numbers[at] as number,
+        y: numbers[at + 1] as number,
+      });
       numbers[at] = x;
       numbers[at + 1] = y;
       numbers[at + 2] = z;
@@ -107,7 +116,7 @@ function toVectors(numbers: Float64Array): Working<void> {
   });
 }
 
-function* inBatches(count: number, run: (from: number, to: number) => void): Working<void> {
+function* inBatches(count: number, run: (from: number, to: number) => void): Pausable<void> {
   for (let from = 0; from < count; from += BATCH) {
     const to = Math.min(from + BATCH, count);
     run(from, to);

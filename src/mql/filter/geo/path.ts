@@ -3,9 +3,17 @@
  * arcs. Arc n leads from vertex n to the next one. Only arcs that a search finds become objects.
  */
 import { countWork } from "../../../base/work-meter.ts";
-import { boxOfArc, BoxTree, bulgeOf, doOverlap, MARGIN, probeAround, widened } from "./box-tree.ts";
-import type { Box, Probe } from "./box-tree.ts";
-import { doPass, isOnArc, length, normalOf } from "./sphere.ts";
+import {
+  boxOfArc,
+  BoxTree,
+  arcBulge,
+  boxesOverlap,
+  BOX_MARGIN,
+  searchRegionAround,
+  widenBox,
+} from "./box-tree.ts";
+import type { BoundingBox, SearchRegion } from "./box-tree.ts";
+import { arcsCrossStrictly, isOnArc, vectorLength, normalOf } from "./sphere.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 
 const LEAF_ARCS = 8;
@@ -16,11 +24,11 @@ const LEAF_ARCS = 8;
 const SIDES_WORK = 1;
 const TEST_WORK = 4;
 
-export function probeAlong(arc: Arc): Probe {
+export function searchRegionAlong(arc: Arc): SearchRegion {
   return { box: boxOfArc(arc), normal: normalOf(arc) };
 }
 
-export class Path {
+export class Polyline {
   readonly coordinates: Float64Array;
   /** The number of vertices. */
   readonly size: number;
@@ -33,7 +41,7 @@ export class Path {
     this.tree = new BoxTree(leaves, (leaf) => this.#boxOf(leaf));
   }
 
-  get box(): Box {
+  get box(): BoundingBox {
     return this.tree.box;
   }
 
@@ -65,8 +73,8 @@ export class Path {
     return Math.min((leaf + 1) * LEAF_ARCS, this.size - 1);
   }
 
-  #boxOf(leaf: number): Box {
-    const box: [...Box] = [0, 0, 0, 0, 0, 0];
+  #boxOf(leaf: number): BoundingBox {
+    const box: [...BoundingBox] = [0, 0, 0, 0, 0, 0];
     const end = 3 * this.#lastVertexOf(leaf) + 3;
     let squaredChord = 0;
     for (let axis = 0; axis < 3; axis++) {
@@ -81,13 +89,13 @@ export class Path {
       squaredChord += (high - low) ** 2;
     }
     countWork(2);
-    return widened(box, bulgeOf(squaredChord));
+    return widenBox(box, arcBulge(squaredChord));
   }
 
   /** Returns whether `test` passes for any arc that may intersect the probe. */
-  some(probe: Probe, test: (arc: Arc) => boolean): boolean {
+  some(probe: SearchRegion, test: (arc: Arc) => boolean): boolean {
     const { box, normal } = probe;
-    const margin = normal === undefined ? 0 : MARGIN * length(normal);
+    const margin = normal === undefined ? 0 : BOX_MARGIN * vectorLength(normal);
     return this.tree.some(probe, (leaf) => {
       countWork(2 * SIDES_WORK);
       for (let at = leaf * LEAF_ARCS, end = this.#lastVertexOf(leaf); at < end; at++) {
@@ -98,7 +106,7 @@ export class Path {
         }
         countWork(TEST_WORK);
         const arc = this.arc(at);
-        if (doOverlap(box, boxOfArc(arc)) && test(arc)) return true;
+        if (boxesOverlap(box, boxOfArc(arc)) && test(arc)) return true;
       }
       return false;
     });
@@ -106,14 +114,14 @@ export class Path {
 
   /** Whether the point is on one of the arcs. */
   has(point: Point3): boolean {
-    return this.some(probeAround(point), (arc) => isOnArc(point, arc));
+    return this.some(searchRegionAround(point), (arc) => isOnArc(point, arc));
   }
 
   /**
    * Returns whether this path crosses `other`, which may be the same path. `check` is called
    * regularly and can throw to abort the search.
    */
-  crosses(other: Path, check: () => void): boolean {
+  crosses(other: Polyline, check: () => void): boolean {
     check();
     return this.tree.somePair(other.tree, (own, others) => {
       check();
@@ -124,7 +132,7 @@ export class Path {
     });
   }
 
-  #crossesLeaf(own: number, other: Path, leaf: number): boolean {
+  #crossesLeaf(own: number, other: Polyline, leaf: number): boolean {
     // Adjacent arcs share a vertex, so they cannot cross.
     const first = Math.max(leaf * LEAF_ARCS, other === this ? own + 2 : 0);
     const end = other.#lastVertexOf(leaf);
@@ -144,7 +152,7 @@ export class Path {
     return normalOf(this.arc(at));
   }
 
-  #passes(own: number, other: Path, others: number): boolean {
+  #passes(own: number, other: Polyline, others: number): boolean {
     countWork(SIDES_WORK);
     const normal = other.#normalOf(others);
     if (this.dot(own, normal) >= 0 === this.dot(own + 1, normal) >= 0) return false;
@@ -153,6 +161,6 @@ export class Path {
     const b = other.arc(others);
     // The box check rules out disjoint arcs on the same great circle, for which the side tests
     // reflect only rounding errors.
-    return doOverlap(boxOfArc(a), boxOfArc(b)) && doPass(a, b);
+    return boxesOverlap(boxOfArc(a), boxOfArc(b)) && arcsCrossStrictly(a, b);
   }
 }

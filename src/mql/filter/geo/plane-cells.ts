@@ -4,26 +4,26 @@
  * search reads.
  */
 import { loadS2 } from "../search-packages.ts";
-import { cover, overlapOfDisc, QUERY_CELLS, reachOf } from "./cell-space.ts";
-import type { CellId, CellSpace, Overlap, Reach } from "./cell-space.ts";
-import type { Area } from "./geo-test.ts";
+import { coverRegion, overlapOfDisc, QUERY_CELLS, distanceBoundsOf } from "./cell-space.ts";
+import type { CellId, CellSpace, CellOverlap, DistanceBounds } from "./cell-space.ts";
+import type { QueryArea } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { withoutPauses } from "./geo-work.ts";
+import { runWithoutPauses } from "./geo-work.ts";
 import { storedGeometry } from "./geometry.ts";
-import type { Origin } from "./near-distance.ts";
-import { placeOf } from "./place.ts";
-import type { Place } from "./place.ts";
-import { angleBetween, DEGREE, pointAt } from "./sphere.ts";
+import type { DistanceOrigin } from "./near-distance.ts";
+import { coordinatesOf } from "./place.ts";
+import type { Coordinates } from "./place.ts";
+import { angleBetween, RADIANS_PER_DEGREE, pointFromLngLat } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
 /** The smallest and the largest coordinate. */
-export interface Interval {
+export interface CoordinateRange {
   readonly min: number;
   readonly max: number;
 }
 
 interface Square {
-  readonly center: Place;
+  readonly center: Coordinates;
   /** Half of the side length. */
   readonly half: number;
 }
@@ -39,7 +39,7 @@ export class PlaneCells implements CellSpace {
   readonly #step: number;
   readonly #margin: number;
 
-  constructor({ min, max }: Interval) {
+  constructor({ min, max }: CoordinateRange) {
     const isUsable = Number.isFinite(max - min) && (max - min) / STEPS > 0;
     // An unusable range is replaced by the default. The choice of square affects only speed, not
     // results.
@@ -53,33 +53,34 @@ export class PlaneCells implements CellSpace {
   }
 
   cellsOf(value: GeoValue): readonly CellId[] {
-    const place = placeOf(value);
-    if (place === undefined) return withoutPauses(storedGeometry(value)) ? this.roots : [];
+    const place = coordinatesOf(value);
+    if (place === undefined) return runWithoutPauses(storedGeometry(value)) ? this.roots : [];
     const i = Math.floor((place.x - this.#min) / this.#step);
     const j = Math.floor((place.y - this.#min) / this.#step);
     if (Math.min(i, j) < 0 || Math.max(i, j) > STEPS) return this.roots;
     return [loadS2().cellid.fromFaceIJ(0, Math.min(i, STEPS - 1), Math.min(j, STEPS - 1))];
   }
 
-  covering(area: Area): readonly CellId[] | undefined {
+  covering(area: QueryArea): readonly CellId[] | undefined {
     if (area.kind === "geometry") return undefined;
-    const overlap = (id: CellId): Overlap => {
+    const overlap = (id: CellId): CellOverlap => {
       const square = this.#squareOf(id);
       if (area.kind === "box") return overlapOfBox(square, area);
-      return overlapOfDisc(sphericalReach(square, area.center, 1), area.radius);
+      return overlapOfDisc(sphericalDistanceBounds(square, area.center, 1), area.radius);
     };
-    return cover({ bound: this.roots, overlap }, { maxCells: QUERY_CELLS });
+    return coverRegion({ bound: this.roots, overlap }, { maxCells: QUERY_CELLS });
   }
 
-  reachFrom(origin: Origin): (cell: CellId) => Reach {
+  reachFrom(origin: DistanceOrigin): (cell: CellId) => DistanceBounds {
     const [root] = this.roots;
     return (id) => {
       if (id === root) return { least: 0, most: Number.POSITIVE_INFINITY };
       const square = this.#squareOf(id);
-      if (origin.kind === "sphere") return sphericalReach(square, origin.center, origin.unit);
+      if (origin.kind === "sphere")
+        return sphericalDistanceBounds(square, origin.center, origin.unit);
       const { x, y } = square.center;
       const distance = Math.hypot(x - origin.center.x, y - origin.center.y);
-      return reachOf(distance, square.half * Math.SQRT2 + distance * ROUNDING);
+      return distanceBoundsOf(distance, square.half * Math.SQRT2 + distance * ROUNDING);
     };
   }
 
@@ -94,8 +95,8 @@ export class PlaneCells implements CellSpace {
 
 function overlapOfBox(
   { center: { x, y }, half }: Square,
-  { low, high }: { readonly low: Place; readonly high: Place },
-): Overlap {
+  { low, high }: { readonly low: Coordinates; readonly high: Coordinates },
+): CellOverlap {
   const depth = Math.min(x - low.x, high.x - x, y - low.y, high.y - y);
   if (depth < -half) return "none";
   return depth >= half ? "wholly" : "partly";
@@ -105,7 +106,11 @@ function overlapOfBox(
  * Bounds a square's distance on the sphere, treating coordinates as degrees. No distance is longer
  * on the sphere than on the plane.
  */
-function sphericalReach({ center, half }: Square, from: Point3, unit: number): Reach {
-  const distance = angleBetween(pointAt(center.x, center.y), from);
-  return reachOf(distance, half * Math.SQRT2 * DEGREE + ROUNDING, unit);
+function sphericalDistanceBounds(
+  { center, half }: Square,
+  from: Point3,
+  unit: number,
+): DistanceBounds {
+  const distance = angleBetween(pointFromLngLat(center.x, center.y), from);
+  return distanceBoundsOf(distance, half * Math.SQRT2 * RADIANS_PER_DEGREE + ROUNDING, unit);
 }

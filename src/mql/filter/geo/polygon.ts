@@ -1,7 +1,7 @@
 /** A polygon on the sphere: the area within an outer ring (the shell), minus its holes. */
-import { probeAround } from "./box-tree.ts";
-import type { Box } from "./box-tree.ts";
-import { probeAlong } from "./path.ts";
+import { searchRegionAround } from "./box-tree.ts";
+import type { BoundingBox } from "./box-tree.ts";
+import { searchRegionAlong } from "./path.ts";
 import { sphereBox } from "./ring.ts";
 import type { Ring } from "./ring.ts";
 import { ShapeSet } from "./shape-set.ts";
@@ -21,24 +21,26 @@ export class Polygon {
     this.isOutside = isOutside;
   }
 
-  get box(): Box {
+  get box(): BoundingBox {
     return this.isOutside ? sphereBox : this.shell.box;
   }
 
   hasOnEdge(point: Point3): boolean {
-    return this.shell.has(point) || this.holes.some(probeAround(point), (hole) => hole.has(point));
+    return (
+      this.shell.has(point) || this.holes.some(searchRegionAround(point), (hole) => hole.has(point))
+    );
   }
 
   /** Points on the shell or on the edge of a hole count as inside. */
   contains(point: Point3): boolean {
     if (this.hasOnEdge(point)) return true;
     if (this.shell.encloses(point) === this.isOutside) return false;
-    return !this.holes.some(probeAround(point), (hole) => hole.encloses(point));
+    return !this.holes.some(searchRegionAround(point), (hole) => hole.encloses(point));
   }
 
   /** Returns whether `test` passes for any edge that may touch the arc. */
   someEdge(arc: Arc, test: (arc: Arc, edge: Arc) => boolean): boolean {
-    const probe = probeAlong(arc);
+    const probe = searchRegionAlong(arc);
     const holdsIn = (ring: Ring) => ring.some(probe, (edge) => test(arc, edge));
     return holdsIn(this.shell) || this.holes.some(probe, holdsIn);
   }

@@ -1,11 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../../../bson/extended-json.ts";
-import { withoutPauses } from "./geo-work.ts";
+import { runWithoutPauses } from "./geo-work.ts";
 import { parseGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
-import { angleTo, doIntersect, isWithin, isWithinAngle } from "./relations.ts";
-import { pointAt } from "./sphere.ts";
+import {
+  angleToGeometry,
+  geometriesIntersect,
+  isWithinPolygons,
+  isWithinAngle,
+} from "./relations.ts";
+import { pointFromLngLat } from "./sphere.ts";
 
 function polygon(...rings: readonly string[]): Geometry {
   const coordinates = rings.map((ring) => `[[${ring.replaceAll(" ", "],[")}]]`);
@@ -20,31 +25,33 @@ const beside = polygon("30,0 40,0 40,10 30,0");
 const overlapping = polygon("15,15 30,15 30,30 15,15");
 const ring = polygon("0,0 20,0 20,20 0,20 0,0", "4,4 11,4 11,11 4,11 4,4");
 
-test("isWithin() requires the whole polygon to be inside the other", () => {
-  assert.ok(withoutPauses(isWithin(small, large.polygons)));
-  assert.ok(withoutPauses(isWithin(large, large.polygons)));
-  assert.ok(!withoutPauses(isWithin(large, small.polygons)));
-  assert.ok(!withoutPauses(isWithin(overlapping, large.polygons)));
-  assert.ok(!withoutPauses(isWithin(small, ring.polygons)));
-  assert.ok(!withoutPauses(isWithin(large, ring.polygons)));
+test("isWithinPolygons() requires the whole polygon to be inside the other", () => {
+  assert.ok(runWithoutPauses(isWithinPolygons(small, large.polygons)));
+  assert.ok(runWithoutPauses(isWithinPolygons(large, large.polygons)));
+  assert.ok(!runWithoutPauses(isWithinPolygons(large, small.polygons)));
+  assert.ok(!runWithoutPauses(isWithinPolygons(overlapping, large.polygons)));
+  assert.ok(!runWithoutPauses(isWithinPolygons(small, ring.polygons)));
+  assert.ok(!runWithoutPauses(isWithinPolygons(large, ring.polygons)));
 });
 
-test("doIntersect() finds polygons that have a point in common", () => {
+test("geometriesIntersect() finds polygons that have a point in common", () => {
   for (const [other, isTouched] of [
     [small, true],
     [overlapping, true],
     [beside, false],
   ] as const) {
-    assert.equal(withoutPauses(doIntersect(large, other)), isTouched);
-    assert.equal(withoutPauses(doIntersect(other, large)), isTouched);
+    assert.equal(runWithoutPauses(geometriesIntersect(large, other)), isTouched);
+    assert.equal(runWithoutPauses(geometriesIntersect(other, large)), isTouched);
   }
-  assert.ok(!withoutPauses(doIntersect(small, ring)));
+  assert.ok(!runWithoutPauses(geometriesIntersect(small, ring)));
 });
 
 test("angles are to the nearest point, and to the farthest one for isWithinAngle()", () => {
   const degree = Math.PI / 180;
-  assert.equal(withoutPauses(angleTo(small, pointAt(7, 7))), 0);
-  assert.ok(Math.abs(withoutPauses(angleTo(small, pointAt(5, 3))) - 2 * degree) < 1e-3);
-  assert.ok(withoutPauses(isWithinAngle(small, pointAt(7.5, 7.5), 4 * degree)));
-  assert.ok(!withoutPauses(isWithinAngle(small, pointAt(7.5, 7.5), 3 * degree)));
+  assert.equal(runWithoutPauses(angleToGeometry(small, pointFromLngLat(7, 7))), 0);
+  assert.ok(
+    Math.abs(runWithoutPauses(angleToGeometry(small, pointFromLngLat(5, 3))) - 2 * degree) < 1e-3,
+  );
+  assert.ok(runWithoutPauses(isWithinAngle(small, pointFromLngLat(7.5, 7.5), 4 * degree)));
+  assert.ok(!runWithoutPauses(isWithinAngle(small, pointFromLngLat(7.5, 7.5), 3 * degree)));
 });

@@ -1,15 +1,22 @@
 /** Computes spatial relations between geometries: containment, intersection and distance. */
 import { getOrCreate } from "../../../base/maps.ts";
 import { countWork } from "../../../base/work-meter.ts";
-import type { Working } from "../../steps.ts";
-import { probeAround } from "./box-tree.ts";
-import { every, isSliceOver, some } from "./geo-work.ts";
+import type { Pausable } from "../../steps.ts";
+import { searchRegionAround } from "./box-tree.ts";
+import { everyInSteps, isSliceOver, someInSteps } from "./geo-work.ts";
 import type { Geometry } from "./geometry.ts";
-import { probeAlong } from "./path.ts";
-import type { Path } from "./path.ts";
+import { searchRegionAlong } from "./path.ts";
+import type { Polyline } from "./path.ts";
 import type { Polygon } from "./polygon.ts";
 import { ShapeSet } from "./shape-set.ts";
-import { angleBetween, angleToArc, areSame, doPass, doTouch, NEAR } from "./sphere.ts";
+import {
+  angleBetween,
+  angleToArc,
+  areSamePoint,
+  arcsCrossStrictly,
+  arcsTouch,
+  ANGLE_EPSILON,
+} from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
 /**
@@ -17,49 +24,55 @@ import type { Point3 } from "./sphere.ts";
  * many documents.
  */
 const polygonSets = new WeakMap<readonly Polygon[], ShapeSet<Polygon>>();
-const pathSets = new WeakMap<Geometry, ShapeSet<Path>>();
+const pathSets = new WeakMap<Geometry, ShapeSet<Polyline>>();
 
 function polygonsAt(point: Point3, polygons: readonly Polygon[]): readonly Polygon[] {
   if (polygons.length <= 1) return polygons;
-  return getOrCreate(polygonSets, polygons, () => new ShapeSet(polygons)).near(probeAround(point));
-}
-
-function isInAny(point: Point3, polygons: readonly Polygon[]): boolean | Working<boolean> {
-  const near = polygonsAt(point, polygons);
-  if (near.length <= 1) return near[0]?.contains(point) === true;
-  return some(near, (polygon) => polygon.contains(point));
-}
-
-/** A path is inside if it begins there and does not leave through an edge. */
-function* isPathInPolygon(path: Path, polygon: Polygon): Working<boolean> {
-  if (!polygon.contains(path.point(0))) return false;
-  if (!(yield* some(path.arcs(), (arc) => polygon.someEdge(arc, doTouch)))) return true;
-  // The path may leave through a vertex of the polygon without crossing an edge.
-  return (
-    (yield* every(path.points(), (point) => polygon.contains(point))) &&
-    !(yield* some(path.arcs(), (arc) => polygon.someEdge(arc, doPass)))
+  return getOrCreate(polygonSets, polygons, () => new ShapeSet(polygons)).near(
+    searchRegionAround(point),
   );
 }
 
-function* isPolygonInPolygon(inner: Polygon, outer: Polygon): Working<boolean> {
+function isInAny(point: Point3, polygons: readonly Polygon[]): boolean | Pausable<boolean> {
+  const near = polygonsAt(point, polygons);
+  if (near.length <= 1) return near[0]?.contains(point) === true;
+  return someInSteps(near, (polygon) => polygon.contains(point));
+}
+
+/** A path is inside if it begins there and does not leave through an edge. */
+function* isPathInPolygon(path: Polyline, polygon: Polygon): Pausable<boolean> {
+  if (!polygon.contains(path.point(0))) return false;
+  if (!(yield* someInSteps(path.arcs(), (arc) => polygon.someEdge(arc, arcsTouch)))) return true;
+  // The path may leave through a vertex of the polygon without crossing an edge.
+  return (
+    (yield* everyInSteps(path.points(), (point) => polygon.contains(point))) &&
+    !(yield* someInSteps(path.arcs(), (arc) => polygon.someEdge(arc, arcsCrossStrictly)))
+  );
+}
+
+function* isPolygonInPolygon(inner: Polygon, outer: Polygon): Pausable<boolean> {
   if (inner.isOutside && !outer.isOutside) return false;
   if (!(yield* isPathInPolygon(inner.shell, outer))) return false;
   // A hole or other excluded area of the outer polygon may lie within the inner polygon.
   const holes = outer.holes.near({ box: inner.box, normal: undefined });
-  return yield* every(outer.isOutside ? [outer.shell, ...holes] : holes, (ring) => {
-    return every(ring.points(), (point) => !inner.contains(point) || inner.hasOnEdge(point));
+  return yield* everyInSteps(outer.isOutside ? [outer.shell, ...holes] : holes, (ring) => {
+    return everyInSteps(ring.points(), (point) => !inner.contains(point) || inner.hasOnEdge(point));
   });
 }
 
 /** Returns whether every part of a geometry lies entirely within one of the polygons. */
-export function* isWithin(geometry: Geometry, polygons: readonly Polygon[]): Working<boolean> {
-  const around = (path: Path) => polygonsAt(path.point(0), polygons);
-  if (!(yield* every(geometry.points, (point) => isInAny(point, polygons)))) return false;
+export function* isWithinPolygons(
+  geometry: Geometry,
+  polygons: readonly Polygon[],
+): Pausable<boolean> {
+  const around = (path: Polyline) => polygonsAt(path.point(0), polygons);
+  if (!(yield* everyInSteps(geometry.points, (point) => isInAny(point, polygons)))) return false;
   for (const line of geometry.lines) {
-    if (!(yield* some(around(line), (outer) => isPathInPolygon(line, outer)))) return false;
+    if (!(yield* someInSteps(around(line), (outer) => isPathInPolygon(line, outer)))) return false;
   }
   for (const own of geometry.polygons) {
-    if (!(yield* some(around(own.shell), (outer) => isPolygonInPolygon(own, outer)))) return false;
+    if (!(yield* someInSteps(around(own.shell), (outer) => isPolygonInPolygon(own, outer))))
+      return false;
   }
   return true;
 }
@@ -69,27 +82,28 @@ export function* isWithinAngle(
   { points, lines, polygons }: Geometry,
   center: Point3,
   radius: number,
-): Working<boolean> {
+): Pausable<boolean> {
   const isNear = (point: Point3) => angleBetween(point, center) <= radius;
   for (const point of points) {
     if (!isNear(point)) return false;
     if (isSliceOver()) yield undefined;
   }
-  for (const line of lines) if (!(yield* every(line.points(), isNear))) return false;
-  for (const { shell } of polygons) if (!(yield* every(shell.points(), isNear))) return false;
+  for (const line of lines) if (!(yield* everyInSteps(line.points(), isNear))) return false;
+  for (const { shell } of polygons)
+    if (!(yield* everyInSteps(shell.points(), isNear))) return false;
   return true;
 }
 
 /** Returns whether a geometry has a point in common with the query's geometry. */
-export function* doIntersect(geometry: Geometry, query: Geometry): Working<boolean> {
+export function* geometriesIntersect(geometry: Geometry, query: Geometry): Pausable<boolean> {
   if ((yield* hasPointOf(query, geometry)) || (yield* hasPointOf(geometry, query))) return true;
-  for (const path of pathsOf(geometry)) {
+  for (const path of polylinesOf(geometry)) {
     if (isSliceOver()) yield undefined;
     const others = pathSetOf(query);
     if (!others.some({ box: path.box, normal: undefined }, () => true)) continue;
-    const isTouched = yield* some(path.arcs(), (arc) => {
-      const probe = probeAlong(arc);
-      return others.some(probe, (other) => other.some(probe, (edge) => doTouch(arc, edge)));
+    const isTouched = yield* someInSteps(path.arcs(), (arc) => {
+      const probe = searchRegionAlong(arc);
+      return others.some(probe, (other) => other.some(probe, (edge) => arcsTouch(arc, edge)));
     });
     if (isTouched) return true;
   }
@@ -97,7 +111,7 @@ export function* doIntersect(geometry: Geometry, query: Geometry): Working<boole
 }
 
 /** Returns the lines and polygon rings of a geometry. */
-export function pathsOf({ lines, polygons }: Geometry): readonly Path[] {
+export function polylinesOf({ lines, polygons }: Geometry): readonly Polyline[] {
   const paths = [...lines];
   for (const { shell, holes } of polygons) {
     paths.push(shell);
@@ -106,35 +120,37 @@ export function pathsOf({ lines, polygons }: Geometry): readonly Path[] {
   return paths;
 }
 
-function pathSetOf(geometry: Geometry): ShapeSet<Path> {
-  return getOrCreate(pathSets, geometry, () => new ShapeSet(pathsOf(geometry)));
+function pathSetOf(geometry: Geometry): ShapeSet<Polyline> {
+  return getOrCreate(pathSets, geometry, () => new ShapeSet(polylinesOf(geometry)));
 }
 
 /**
  * Returns whether the first geometry contains a point of the second, or the first vertex of one of
  * its lines or polygons.
  */
-function* hasPointOf(geometry: Geometry, { points, lines, polygons }: Geometry): Working<boolean> {
+function* hasPointOf(geometry: Geometry, { points, lines, polygons }: Geometry): Pausable<boolean> {
   const isIn = (point: Point3) => isInAny(point, geometry.polygons);
-  if (yield* some(points, (point) => isOnPointOrLine(point, geometry) || isIn(point))) return true;
+  if (yield* someInSteps(points, (point) => isOnPointOrLine(point, geometry) || isIn(point)))
+    return true;
   if (geometry.polygons.length === 0) return false;
   return (
-    (yield* some(lines, (line) => isIn(line.point(0)))) ||
-    (yield* some(polygons, ({ shell }) => isIn(shell.point(0))))
+    (yield* someInSteps(lines, (line) => isIn(line.point(0)))) ||
+    (yield* someInSteps(polygons, ({ shell }) => isIn(shell.point(0))))
   );
 }
 
 function isOnPointOrLine(point: Point3, geometry: Geometry): boolean {
   const { points, lines } = geometry;
   countWork(points.length / 4);
-  const isSame = (other: Point3) => Math.abs(other.x - point.x) < 2 * NEAR && areSame(other, point);
+  const isSame = (other: Point3) =>
+    Math.abs(other.x - point.x) < 2 * ANGLE_EPSILON && areSamePoint(other, point);
   if (points.some(isSame)) return true;
   if (lines.length === 0) return false;
-  return pathSetOf(geometry).some(probeAround(point), (path) => path.has(point));
+  return pathSetOf(geometry).some(searchRegionAround(point), (path) => path.has(point));
 }
 
 /** Returns the angle, in radians, from `center` to the nearest point of a geometry. */
-export function* angleTo(geometry: Geometry, center: Point3): Working<number> {
+export function* angleToGeometry(geometry: Geometry, center: Point3): Pausable<number> {
   for (const polygon of geometry.polygons) {
     if (polygon.contains(center)) return 0;
     if (isSliceOver()) yield undefined;
@@ -144,7 +160,7 @@ export function* angleTo(geometry: Geometry, center: Point3): Working<number> {
     nearest = Math.min(nearest, angleBetween(point, center));
     if (isSliceOver()) yield undefined;
   }
-  for (const path of pathsOf(geometry)) {
+  for (const path of polylinesOf(geometry)) {
     for (let at = 0; at < path.size - 1; at++) {
       nearest = Math.min(nearest, angleToArc(center, path.arc(at)));
       if (isSliceOver(3)) yield undefined;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Ring } from "./ring.ts";
-import { pointAt } from "./sphere.ts";
+import { pointFromLngLat } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
 function ringOf(points: readonly Point3[]): Ring {
@@ -10,7 +10,9 @@ function ringOf(points: readonly Point3[]): Ring {
 
 function ring(text: string) {
   return ringOf(
-    text.split(" ").map((pair) => pointAt(...(pair.split(",").map(Number) as [number, number]))),
+    text
+      .split(" ")
+      .map((pair) => pointFromLngLat(...(pair.split(",").map(Number) as [number, number]))),
   );
 }
 
@@ -33,7 +35,7 @@ test("encloses() is correct for rings anywhere on the sphere", () => {
 test("encloses() is correct for rings with many vertices", () => {
   const corners = Array.from({ length: 361 }, (_, at) => {
     const angle = (at % 360) * (Math.PI / 180);
-    return pointAt(100 + 10 * Math.cos(angle), 50 + 10 * Math.sin(angle));
+    return pointFromLngLat(100 + 10 * Math.cos(angle), 50 + 10 * Math.sin(angle));
   });
   const round = ringOf(corners);
   assert.ok(corners.every((corner) => round.has(corner)));
@@ -41,7 +43,7 @@ test("encloses() is correct for rings with many vertices", () => {
     for (let lat = 38; lat < 62; lat += 0.7) {
       const distance = Math.hypot(lng - 100, lat - 50);
       if (Math.abs(distance - 10) < 0.1) continue;
-      assert.equal(round.encloses(pointAt(lng, lat)), distance < 10, `${lng}, ${lat}`);
+      assert.equal(round.encloses(pointFromLngLat(lng, lat)), distance < 10, `${lng}, ${lat}`);
     }
   }
 });

@@ -2,25 +2,33 @@
  * Implements rings (closed lines on the sphere) and the test for whether a ring encloses a point.
  */
 import { countWork } from "../../../base/work-meter.ts";
-import { doOverlap, probeAround, widened } from "./box-tree.ts";
-import type { Box } from "./box-tree.ts";
-import { Path, probeAlong } from "./path.ts";
-import { arcsOf, cross, doCross, dot, length, NEAR, normalized } from "./sphere.ts";
+import { boxesOverlap, searchRegionAround, widenBox } from "./box-tree.ts";
+import type { BoundingBox } from "./box-tree.ts";
+import { Polyline, searchRegionAlong } from "./path.ts";
+import {
+  arcsOf,
+  cross,
+  arcsCross,
+  dot,
+  vectorLength,
+  ANGLE_EPSILON,
+  unitVector,
+} from "./sphere.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 
-export const sphereBox: Box = [-1.5, -1.5, -1.5, 1.5, 1.5, 1.5];
+export const sphereBox: BoundingBox = [-1.5, -1.5, -1.5, 1.5, 1.5, 1.5];
 
 /**
  * A path whose last vertex equals its first. Its interior is the smaller of the two parts of the
  * sphere.
  */
-export class Ring extends Path {
+export class Ring extends Polyline {
   /** A reference point outside the ring. */
   readonly #outside = oppositeOf(this);
   readonly #box = withInside(this.tree.box);
 
   /** The bounding box of the ring and its interior. */
-  override get box(): Box {
+  override get box(): BoundingBox {
     return this.#box;
   }
 
@@ -36,12 +44,12 @@ export class Ring extends Path {
 
   /** Points on the ring may be either inside or outside. */
   encloses(point: Point3): boolean {
-    if (!doOverlap(this.box, probeAround(point).box)) return false;
+    if (!boxesOverlap(this.box, searchRegionAround(point).box)) return false;
     let crossings = 0;
     for (const step of wayTo(this.#outside, point)) {
       countWork(4);
-      this.some(probeAlong(step), (edge) => {
-        if (doCross(step, edge)) crossings++;
+      this.some(searchRegionAlong(step), (edge) => {
+        if (arcsCross(step, edge)) crossings++;
         return false;
       });
     }
@@ -53,16 +61,16 @@ export class Ring extends Path {
  * Widens the box of a ring's edges to include its interior. The interior of a small ring bulges out
  * by less than the square of the box's diagonal.
  */
-function withInside(box: Box): Box {
+function withInside(box: BoundingBox): BoundingBox {
   const squared = (box[3] - box[0]) ** 2 + (box[4] - box[1]) ** 2 + (box[5] - box[2]) ** 2;
-  return squared < 1 ? widened(box, squared) : sphereBox;
+  return squared < 1 ? widenBox(box, squared) : sphereBox;
 }
 
 /**
  * Returns a point opposite the ring's center. It is shifted slightly, so that it does not line up
  * with any vertices.
  */
-function oppositeOf(ring: Path): Point3 {
+function oppositeOf(ring: Polyline): Point3 {
   const sum = { x: 0, y: 0, z: 0 };
   countWork(ring.size / 8);
   for (let at = 1; at < ring.size; at++) {
@@ -71,9 +79,9 @@ function oppositeOf(ring: Path): Point3 {
     sum.y -= y;
     sum.z -= z;
   }
-  if (length(sum) < NEAR) return normalized({ x: 0.1234, y: 0.2345, z: 0.9876 });
-  const { x, y, z } = normalized(sum);
-  return normalized({ x: x + 1.234e-3, y: y + 2.345e-3, z: z + 3.456e-3 });
+  if (vectorLength(sum) < ANGLE_EPSILON) return unitVector({ x: 0.1234, y: 0.2345, z: 0.9876 });
+  const { x, y, z } = unitVector(sum);
+  return unitVector({ x: x + 1.234e-3, y: y + 2.345e-3, z: z + 3.456e-3 });
 }
 
 function wayTo(outside: Point3, point: Point3): readonly Arc[] {
@@ -81,7 +89,7 @@ function wayTo(outside: Point3, point: Point3): readonly Arc[] {
   // point.
   const isOpposite = dot(point, outside) < -0.9;
   const corners = isOpposite
-    ? [point, normalized(cross(outside, sideways(outside))), outside]
+    ? [point, unitVector(cross(outside, sideways(outside))), outside]
     : [point, outside];
   return arcsOf(corners);
 }

@@ -4,7 +4,7 @@
  */
 import { countWork } from "../../../base/work-meter.ts";
 import { BoxTree } from "./box-tree.ts";
-import type { Box, Probe } from "./box-tree.ts";
+import type { BoundingBox, SearchRegion } from "./box-tree.ts";
 
 /** A sort key is a position on the Z-order curve and an index, within the 53 bits of a double. */
 const AXIS_BITS = 10;
@@ -12,7 +12,7 @@ const INDEXES = 2 ** 23;
 const SORT_WORK = 6;
 const UNSORTED_MAX = 8;
 
-export class ShapeSet<T extends { readonly box: Box }> {
+export class ShapeSet<T extends { readonly box: BoundingBox }> {
   /** The shapes in their original order. */
   readonly all: readonly T[];
   readonly #sorted: readonly T[];
@@ -31,12 +31,12 @@ export class ShapeSet<T extends { readonly box: Box }> {
   }
 
   /** Returns whether `test` passes for any shape whose box intersects the probe. */
-  some(probe: Probe, test: (shape: T) => boolean): boolean {
+  some(probe: SearchRegion, test: (shape: T) => boolean): boolean {
     return this.#tree.some(probe, (at) => test(this.#sorted[at] as T));
   }
 
   /** Returns the shapes whose boxes intersect the probe. */
-  near(probe: Probe): readonly T[] {
+  near(probe: SearchRegion): readonly T[] {
     const found: T[] = [];
     this.some(probe, (shape) => {
       found.push(shape);
@@ -54,7 +54,7 @@ export class ShapeSet<T extends { readonly box: Box }> {
   }
 }
 
-function zOrderOf(box: Box, bounds: Box): number {
+function zOrderOf(box: BoundingBox, bounds: BoundingBox): number {
   const size = Math.max(bounds[3] - bounds[0], bounds[4] - bounds[1], bounds[5] - bounds[2]);
   let order = 0;
   for (let axis = 0; axis < 3; axis++) {

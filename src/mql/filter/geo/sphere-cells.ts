@@ -2,24 +2,43 @@
 import type { s2 } from "s2js";
 import { countWork } from "../../../base/work-meter.ts";
 import { loadS2 } from "../search-packages.ts";
-import { CELLS_MAX, cover, overlapOfDisc, QUERY_CELLS, reachOf } from "./cell-space.ts";
-import type { CellId, CellSpace, CoveredRegion, Overlap, Reach } from "./cell-space.ts";
-import type { Area } from "./geo-test.ts";
+import {
+  CELLS_MAX,
+  coverRegion,
+  overlapOfDisc,
+  QUERY_CELLS,
+  distanceBoundsOf,
+} from "./cell-space.ts";
+import type {
+  CellId,
+  CellSpace,
+  CoveredRegion,
+  CellOverlap,
+  DistanceBounds,
+} from "./cell-space.ts";
+import type { QueryArea } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { withoutPauses } from "./geo-work.ts";
+import { runWithoutPauses } from "./geo-work.ts";
 import { storedGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
-import type { Origin } from "./near-distance.ts";
-import type { Path } from "./path.ts";
-import { pathsOf } from "./relations.ts";
-import { angleBetween, angleToArc, dot, length, NEAR, normalized } from "./sphere.ts";
+import type { DistanceOrigin } from "./near-distance.ts";
+import type { Polyline } from "./path.ts";
+import { polylinesOf } from "./relations.ts";
+import {
+  angleBetween,
+  angleToArc,
+  dot,
+  vectorLength,
+  ANGLE_EPSILON,
+  unitVector,
+} from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
 /**
  * A padding of about 6 mm. It allows for rounding errors and for conditions that treat very close
  * points as equal.
  */
-const MARGIN = 10 * NEAR;
+const MARGIN = 10 * ANGLE_EPSILON;
 /** The target number of cells that cover each line or polygon of a document. */
 const SHAPE_CELLS = 8;
 /** A geometry with more lines and polygons than this gets one covering instead of one per shape. */
@@ -51,7 +70,7 @@ export class SphereCells implements CellSpace {
   }
 
   cellsOf(value: GeoValue): readonly CellId[] {
-    const geometry = withoutPauses(storedGeometry(value));
+    const geometry = runWithoutPauses(storedGeometry(value));
     if (geometry === undefined) return [];
     const { points, lines, polygons } = geometry;
     if (points.length > CELLS_MAX) return this.roots;
@@ -68,22 +87,22 @@ export class SphereCells implements CellSpace {
     return leaves.concat(
       shapes.flatMap((shape) => {
         const region = regionOf(shape);
-        return region === undefined ? this.roots : [...cover(region, limits)];
+        return region === undefined ? this.roots : [...coverRegion(region, limits)];
       }),
     );
   }
 
-  covering(area: Area): readonly CellId[] | undefined {
+  covering(area: QueryArea): readonly CellId[] | undefined {
     if (area.kind === "box") return undefined;
     const region = area.kind === "cap" ? capRegion(area) : regionOf(area.geometry);
-    return region === undefined ? this.roots : cover(region, { maxCells: QUERY_CELLS });
+    return region === undefined ? this.roots : coverRegion(region, { maxCells: QUERY_CELLS });
   }
 
-  reachFrom(origin: Origin): ((cell: CellId) => Reach) | undefined {
+  reachFrom(origin: DistanceOrigin): ((cell: CellId) => DistanceBounds) | undefined {
     if (origin.kind === "plane") return undefined;
     return (id) => {
       const { center, radius } = capOf(id);
-      return reachOf(angleBetween(center, origin.center), radius, origin.unit);
+      return distanceBoundsOf(angleBetween(center, origin.center), radius, origin.unit);
     };
   }
 }
@@ -105,7 +124,7 @@ function capRegion({ center, radius }: Cap): CoveredRegion {
     bound: cap.cellUnionBound(),
     overlap: (cell) => {
       const own = capOf(cell);
-      return overlapOfDisc(reachOf(angleBetween(own.center, center), own.radius), radius);
+      return overlapOfDisc(distanceBoundsOf(angleBetween(own.center, center), own.radius), radius);
     },
   };
 }
@@ -117,13 +136,13 @@ function capRegion({ center, radius }: Cap): CoveredRegion {
 function regionOf(geometry: Geometry): CoveredRegion | undefined {
   const { points, polygons } = geometry;
   if (polygons.some(({ isOutside }) => isOutside)) return undefined;
-  const paths = pathsOf(geometry);
+  const paths = polylinesOf(geometry);
   const cap = boundingCap(points, paths);
   if (cap === undefined) return undefined;
   const region = capRegion(cap);
   if (paths.reduce((sum, { size }) => sum + size, points.length) > VERTICES_MAX) return region;
   const arcs = paths.flatMap((path) => [...path.arcs()]);
-  const overlap = (cell: CellId): Overlap => {
+  const overlap = (cell: CellId): CellOverlap => {
     const { center, radius } = capOf(cell);
     countWork(arcs.length + points.length);
     if (arcs.some((arc) => angleToArc(center, arc) <= radius)) return "partly";
@@ -133,7 +152,7 @@ function regionOf(geometry: Geometry): CoveredRegion | undefined {
   return { bound: region.bound, overlap };
 }
 
-function boundingCap(points: readonly Point3[], paths: readonly Path[]): Cap | undefined {
+function boundingCap(points: readonly Point3[], paths: readonly Polyline[]): Cap | undefined {
   const eachVertex = (visit: (point: Point3) => void): void => {
     for (const point of points) visit(point);
     for (const path of paths) {
@@ -147,8 +166,8 @@ function boundingCap(points: readonly Point3[], paths: readonly Path[]): Cap | u
     sum.y += y;
     sum.z += z;
   });
-  if (length(sum) < NEAR) return undefined;
-  const center = normalized(sum);
+  if (vectorLength(sum) < ANGLE_EPSILON) return undefined;
+  const center = unitVector(sum);
   // Chord lengths are compared because they have the same order as angles and are cheaper to
   // compute.
   const farthest = { point: center, squared: 0 };

@@ -10,19 +10,19 @@ export interface Point3 {
 }
 
 /** The radius of the earth that MongoDB uses. */
-export const EARTH_METERS = 6_378_100;
+export const EARTH_RADIUS_METERS = 6_378_100;
 
-export const DEGREE = Math.PI / 180;
+export const RADIANS_PER_DEGREE = Math.PI / 180;
 
 /**
  * The angle in radians below which two points count as equal. It is less than a millimetre on the
  * earth.
  */
-export const NEAR = 1e-10;
+export const ANGLE_EPSILON = 1e-10;
 
-export function pointAt(longitude: number, latitude: number): Point3 {
-  const lng = longitude * DEGREE;
-  const lat = latitude * DEGREE;
+export function pointFromLngLat(longitude: number, latitude: number): Point3 {
+  const lng = longitude * RADIANS_PER_DEGREE;
+  const lat = latitude * RADIANS_PER_DEGREE;
   const radius = Math.cos(lat);
   return { x: radius * Math.cos(lng), y: radius * Math.sin(lng), z: Math.sin(lat) };
 }
@@ -35,22 +35,22 @@ export function cross(a: Point3, b: Point3): Point3 {
   return { x: a.y * b.z - a.z * b.y, y: a.z * b.x - a.x * b.z, z: a.x * b.y - a.y * b.x };
 }
 
-export function length(a: Point3): number {
+export function vectorLength(a: Point3): number {
   return Math.sqrt(dot(a, a));
 }
 
-export function normalized(a: Point3): Point3 {
-  const size = length(a);
+export function unitVector(a: Point3): Point3 {
+  const size = vectorLength(a);
   return { x: a.x / size, y: a.y / size, z: a.z / size };
 }
 
 /** Returns the angle between two points in radians. */
 export function angleBetween(a: Point3, b: Point3): number {
-  return Math.atan2(length(cross(a, b)), dot(a, b));
+  return Math.atan2(vectorLength(cross(a, b)), dot(a, b));
 }
 
-export function areSame(a: Point3, b: Point3): boolean {
-  return angleBetween(a, b) < NEAR;
+export function areSamePoint(a: Point3, b: Point3): boolean {
+  return angleBetween(a, b) < ANGLE_EPSILON;
 }
 
 export interface Arc {
@@ -70,7 +70,7 @@ export function normalOf({ from, to }: Arc): Point3 {
 export function angleToArc(point: Point3, arc: Arc): number {
   const { from, to } = arc;
   const normal = normalOf(arc);
-  const size = length(normal);
+  const size = vectorLength(normal);
   if (size > 0) {
     // The point is alongside the arc if it lies between the perpendicular planes through the two
     // endpoints.
@@ -81,11 +81,11 @@ export function angleToArc(point: Point3, arc: Arc): number {
 }
 
 export function isOnArc(point: Point3, arc: Arc): boolean {
-  return angleToArc(point, arc) < NEAR;
+  return angleToArc(point, arc) < ANGLE_EPSILON;
 }
 
 /** Whether two arcs cross; an end that lies on the other arc counts on one side only. */
-export function doCross(a: Arc, b: Arc): boolean {
+export function arcsCross(a: Arc, b: Arc): boolean {
   const planeOfA = normalOf(a);
   const planeOfB = normalOf(b);
   const fromSide = dot(planeOfA, b.from) >= 0;
@@ -99,15 +99,15 @@ export function doCross(a: Arc, b: Arc): boolean {
 }
 
 /** Whether arcs cross, other than at their ends. */
-export function doPass(a: Arc, b: Arc): boolean {
-  if (!doCross(a, b)) return false;
+export function arcsCrossStrictly(a: Arc, b: Arc): boolean {
+  if (!arcsCross(a, b)) return false;
   const isEndOn = (one: Arc, other: Arc) => isOnArc(one.from, other) || isOnArc(one.to, other);
   return !isEndOn(a, b) && !isEndOn(b, a);
 }
 
 /** Whether two arcs have a point in common. */
-export function doTouch(a: Arc, b: Arc): boolean {
-  if (doCross(a, b)) return true;
+export function arcsTouch(a: Arc, b: Arc): boolean {
+  if (arcsCross(a, b)) return true;
   return isOnArc(a.from, b) || isOnArc(a.to, b) || isOnArc(b.from, a) || isOnArc(b.to, a);
 }
 

@@ -3,7 +3,7 @@
  * is empty.
  */
 import { countWork } from "../../../base/work-meter.ts";
-import type { Path } from "./path.ts";
+import type { Polyline } from "./path.ts";
 
 const number = new Float64Array(1);
 const words = new Int32Array(number.buffer);
@@ -11,12 +11,12 @@ const words = new Int32Array(number.buffer);
 export class VertexSet {
   /** Whether a vertex occurs twice. The closing vertex and consecutive repeats do not count. */
   readonly hasDuplicates: boolean = false;
-  readonly #ring: Path;
+  readonly #ring: Polyline;
   readonly #slots: Int32Array;
   readonly #check: () => void;
 
   /** `check` is called for each collision, and may throw. */
-  constructor(ring: Path, check: () => void) {
+  constructor(ring: Polyline, check: () => void) {
     this.#ring = ring;
     this.#check = check;
     this.#slots = new Int32Array(2 << (32 - Math.clz32(ring.size)));
@@ -30,7 +30,7 @@ export class VertexSet {
   }
 
   /** Returns the number of distinct vertices shared with another ring. */
-  countShared(other: Path): number {
+  countShared(other: Polyline): number {
     const shared = new Set<number>();
     for (let at = 1; at < other.size; at++) {
       const slot = this.#slotOf(other, at);
@@ -40,7 +40,7 @@ export class VertexSet {
   }
 
   /** Returns the slot that holds this vertex, or the empty slot where it belongs. */
-  #slotOf(path: Path, vertex: number): number {
+  #slotOf(path: Polyline, vertex: number): number {
     const mask = this.#slots.length - 1;
     const at = 3 * vertex;
     let hash = 0;
@@ -58,7 +58,7 @@ export class VertexSet {
     }
   }
 
-  #isSame(own: number, { coordinates }: Path, vertex: number): boolean {
+  #isSame(own: number, { coordinates }: Polyline, vertex: number): boolean {
     for (let axis = 0; axis < 3; axis++) {
       if (this.#ring.coordinates[3 * own + axis] !== coordinates[3 * vertex + axis]) return false;
     }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf, encoded, plain } from "../../../../test/support/documents-fixture.ts";
-import { clauseOf } from "./clause-reasons.ts";
+import { compileExplainableClause } from "./clause-reasons.ts";
 
 test("a clause can also explain why it matches", () => {
-  const clause = clauseOf(documentOf({ a: { $gt: 3, $not: { $in: [7] } } }));
+  const clause = compileExplainableClause(documentOf({ a: { $gt: 3, $not: { $in: [7] } } }));
   const reason = (a: number) => {
     const document = encoded({ a });
     return plain(clause.reason(document, clause.matches(document)));

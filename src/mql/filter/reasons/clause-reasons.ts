@@ -15,13 +15,13 @@ import {
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { QueryContext } from "../../query-context.ts";
-import { wholeValuesAt } from "../../values-at.ts";
+import { unexpandedValuesAt } from "../../values-at.ts";
 import { compileFilter } from "../compile-filter.ts";
-import { isConditions } from "../parse-filter.ts";
-import { asValue, namesOf, schemaReasons } from "./schema-reasons.ts";
+import { isOperatorDocument } from "../parse-filter.ts";
+import { documentAsRawValue, schemaAnnotations, schemaFailureReasons } from "./schema-reasons.ts";
 
 /** A filter condition that can explain why it does or does not match. */
-export interface Clause {
+export interface ExplainableClause {
   matches(document: Buffer): boolean;
   /** Explains the outcome for a document. `isMatch` must be the result of matches(). */
   reason(document: Buffer, isMatch: boolean): BsonDocument;
@@ -31,19 +31,19 @@ export interface Clause {
 const context: QueryContext = { now: 0 };
 
 /** Compiles a whole filter to one clause. */
-export function clauseOf(filter: BsonDocument): Clause {
+export function compileExplainableClause(filter: BsonDocument): ExplainableClause {
   return conjunction([...filter].flatMap(([name, value]) => clausesIn(name, value)));
 }
 
-function conjunction(clauses: readonly Clause[]): Clause {
+function conjunction(clauses: readonly ExplainableClause[]): ExplainableClause {
   const [first] = clauses;
   return clauses.length === 1 && first !== undefined ? first : list("$and", clauses);
 }
 
-function clausesIn(name: string, value: BsonValue): readonly Clause[] {
+function clausesIn(name: string, value: BsonValue): readonly ExplainableClause[] {
   const specifiedAs: BsonDocument = new Map([[name, value]]);
   if (isArray(value) && (name === "$and" || name === "$or" || name === "$nor")) {
-    return [list(name, value.filter(isDocument).map(clauseOf))];
+    return [list(name, value.filter(isDocument).map(compileExplainableClause))];
   }
   if (name === "$comment") return [];
   if (name === "$jsonSchema" && isDocument(value)) return [schemaClause(value)];
@@ -57,10 +57,12 @@ function clausesIn(name: string, value: BsonValue): readonly Clause[] {
     ];
   }
   if (value instanceof BsonRegex) return [valueClause(name, "$regex", specifiedAs)];
-  return isConditions(value) ? fieldClauses(name, value) : [valueClause(name, "$eq", specifiedAs)];
+  return isOperatorDocument(value)
+    ? fieldClauses(name, value)
+    : [valueClause(name, "$eq", specifiedAs)];
 }
 
-function fieldClauses(path: string, conditions: BsonDocument): readonly Clause[] {
+function fieldClauses(path: string, conditions: BsonDocument): readonly ExplainableClause[] {
   return [...conditions].flatMap(([operator, value]) => {
     if (operator === "$comment" || operator === "$options") return [];
     if (operator === "$not") return [negation(path, value)];
@@ -70,12 +72,15 @@ function fieldClauses(path: string, conditions: BsonDocument): readonly Clause[]
   });
 }
 
-function clause(filter: BsonDocument, reason: Clause["reason"]): Clause {
+function clause(filter: BsonDocument, reason: ExplainableClause["reason"]): ExplainableClause {
   const { matches } = compileFilter(filter, context);
   return { matches, reason };
 }
 
-function list(operatorName: "$and" | "$or" | "$nor", clauses: readonly Clause[]): Clause {
+function list(
+  operatorName: "$and" | "$or" | "$nor",
+  clauses: readonly ExplainableClause[],
+): ExplainableClause {
   return {
     matches: (document) => {
       if (operatorName === "$and") return clauses.every((each) => each.matches(document));
@@ -94,7 +99,7 @@ function list(operatorName: "$and" | "$or" | "$nor", clauses: readonly Clause[])
   };
 }
 
-function negation(path: string, value: BsonValue): Clause {
+function negation(path: string, value: BsonValue): ExplainableClause {
   const inner = conjunction(clausesIn(path, value));
   return {
     matches: (document) => !inner.matches(document),
@@ -104,16 +109,16 @@ function negation(path: string, value: BsonValue): Clause {
   };
 }
 
-function schemaClause(schema: BsonDocument): Clause {
+function schemaClause(schema: BsonDocument): ExplainableClause {
   const operatorName = "$jsonSchema";
   return clause(new Map([[operatorName, schema]]), (document, isMatch) => {
     if (isMatch) return documentOf({ operatorName, reason: "schema matched" });
-    const schemaRulesNotSatisfied = schemaReasons(schema, asValue(document));
-    return documentOf({ operatorName, ...namesOf(schema), schemaRulesNotSatisfied });
+    const schemaRulesNotSatisfied = schemaFailureReasons(schema, documentAsRawValue(document));
+    return documentOf({ operatorName, ...schemaAnnotations(schema), schemaRulesNotSatisfied });
   });
 }
 
-function expressionClause(value: BsonValue): Clause {
+function expressionClause(value: BsonValue): ExplainableClause {
   const specifiedAs: BsonDocument = new Map([["$expr", value]]);
   const expression = compileExpression(value, context);
   return clause(specifiedAs, (document, isMatch) => {
@@ -203,11 +208,15 @@ const operators: Readonly<Record<string, OperatorReasons>> = {
 };
 
 /** Builds the clause for an operator on the values at a path. */
-function valueClause(path: string, operatorName: string, specifiedAs: BsonDocument): Clause {
+function valueClause(
+  path: string,
+  operatorName: string,
+  specifiedAs: BsonDocument,
+): ExplainableClause {
   const { texts, types, takesArrays = false } = operators[operatorName] ?? compared;
   return clause(specifiedAs, (document, isMatch) => {
     const own = { operatorName, specifiedAs };
-    const found = wholeValuesAt(document, path);
+    const found = unexpandedValuesAt(document, path);
     if (operatorName === "$exists") {
       const reason = `path does ${found.length > 0 ? "" : "not "}exist`;
       return documentOf({ ...own, reason });

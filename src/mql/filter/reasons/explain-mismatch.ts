@@ -6,8 +6,8 @@ import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { showValue } from "../../show-value.ts";
-import { clauseOf } from "./clause-reasons.ts";
-import type { Clause } from "./clause-reasons.ts";
+import { compileExplainableClause } from "./clause-reasons.ts";
+import type { ExplainableClause } from "./clause-reasons.ts";
 
 export interface Mismatch {
   /** The structured explanation, in the format of MongoDB's `errInfo.details`. */
@@ -19,12 +19,12 @@ export interface Mismatch {
 /** Explanations larger than this omit the tested values, as in MongoDB. */
 const REASON_BYTES_MAX = 1024 * 1024;
 
-const clauses = new WeakMap<BsonDocument, Clause>();
+const clauses = new WeakMap<BsonDocument, ExplainableClause>();
 
 /** The caller must already know that the document does not match. */
 export function explainMismatch(filter: BsonDocument, document: Buffer): Mismatch {
   let clause = clauses.get(filter);
-  if (clause === undefined) clauses.set(filter, (clause = clauseOf(filter)));
+  if (clause === undefined) clauses.set(filter, (clause = compileExplainableClause(filter)));
   const details = clause.reason(document, false);
   const text = textOf(details, "");
   const isLong = encodeDocument(details).length > REASON_BYTES_MAX;

@@ -8,10 +8,10 @@ import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes, documentOf, isArray, isDocument, nameOfType } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue, NamedValues } from "../../../bson/types.ts";
 import { canonicalKey } from "../schema/canonical.ts";
-import { fieldsOf, nameTest } from "../schema/nested-keywords.ts";
+import { documentOrEmpty, propertyNameMatcher } from "../schema/nested-keywords.ts";
 import { keywordTest, schemaTest } from "../schema/schema-test.ts";
 import type { ValueTest } from "../value-test.ts";
-import { always } from "../value-test.ts";
+import { matchAlways } from "../value-test.ts";
 
 /** A keyword that a value does not satisfy. */
 interface Failure {
@@ -23,7 +23,10 @@ interface Failure {
 }
 
 /** Returns a reason for each failing keyword, in MongoDB's order. */
-export function schemaReasons(schema: BsonDocument, value: RawValue): readonly BsonDocument[] {
+export function schemaFailureReasons(
+  schema: BsonDocument,
+  value: RawValue,
+): readonly BsonDocument[] {
   const isOtherType = ["bsonType", "type"].some((name) => !isSatisfied(schema, name, value));
   const reasons: BsonDocument[] = [];
   for (const [name, describe] of keywords) {
@@ -38,7 +41,7 @@ export function schemaReasons(schema: BsonDocument, value: RawValue): readonly B
 }
 
 /** Returns the title and description of a schema. */
-export function namesOf(schema: BsonDocument): NamedValues {
+export function schemaAnnotations(schema: BsonDocument): NamedValues {
   return { title: schema.get("title"), description: schema.get("description") };
 }
 
@@ -57,7 +60,7 @@ function isValid(schema: BsonDocument, { bytes, type, at }: RawValue): boolean {
 function isSatisfied(schema: BsonDocument, name: string, { bytes, type, at }: RawValue): boolean {
   if (!schema.has(name)) return true;
   const tests = getOrCreate(keywordTests, schema, () => new Map());
-  const test = getOrCreate(tests, name, () => keywordTest(schema, name) ?? always);
+  const test = getOrCreate(tests, name, () => keywordTest(schema, name) ?? matchAlways);
   return test(bytes, type, at);
 }
 
@@ -114,12 +117,16 @@ function missing(names: BsonValue, value: RawValue): BsonValue[] {
 }
 
 const properties: Describe = ({ wanted, value }) => {
-  const schemas = fieldsOf(wanted);
+  const schemas = documentOrEmpty(wanted);
   const found = new Map(partsOf(value).map((part) => [part.name, part]));
   const propertiesNotSatisfied = Array.from(schemas, ([propertyName, schema]) => {
     const part = found.get(propertyName);
     if (part === undefined || !isDocument(schema) || isValid(schema, part)) return undefined;
-    return documentOf({ propertyName, ...namesOf(schema), details: schemaReasons(schema, part) });
+    return documentOf({
+      propertyName,
+      ...schemaAnnotations(schema),
+      details: schemaFailureReasons(schema, part),
+    });
   }).filter((each) => each !== undefined);
   return { propertiesNotSatisfied };
 };
@@ -127,8 +134,8 @@ const properties: Describe = ({ wanted, value }) => {
 const patternProperties: Describe = ({ wanted, value }) => {
   const details: BsonDocument[] = [];
   const parts = partsOf(value);
-  for (const [regexMatched, schema] of fieldsOf(wanted)) {
-    const matches = nameTest(regexMatched);
+  for (const [regexMatched, schema] of documentOrEmpty(wanted)) {
+    const matches = propertyNameMatcher(regexMatched);
     const part = parts.find((each) => {
       return matches(each.name) && isDocument(schema) && !isValid(schema, each);
     });
@@ -136,9 +143,9 @@ const patternProperties: Describe = ({ wanted, value }) => {
     details.push(
       documentOf({
         propertyName: part.name,
-        ...namesOf(schema),
+        ...schemaAnnotations(schema),
         regexMatched,
-        details: schemaReasons(schema, part),
+        details: schemaFailureReasons(schema, part),
       }),
     );
   }
@@ -147,8 +154,10 @@ const patternProperties: Describe = ({ wanted, value }) => {
 
 const additionalProperties: Describe = (failure) => {
   const { schema, value, wanted } = failure;
-  const known = fieldsOf(schema.get("properties"));
-  const patterns = [...fieldsOf(schema.get("patternProperties")).keys()].map(nameTest);
+  const known = documentOrEmpty(schema.get("properties"));
+  const patterns = [...documentOrEmpty(schema.get("patternProperties")).keys()].map(
+    propertyNameMatcher,
+  );
   const others = partsOf(value).filter(({ name }) => {
     return !known.has(name) && !patterns.some((matches) => matches(name));
   });
@@ -158,10 +167,10 @@ const additionalProperties: Describe = (failure) => {
   }
   const part = others.find((each) => !isValid(wanted, each)) as Part;
   return {
-    ...namesOf(wanted),
+    ...schemaAnnotations(wanted),
     reason: "at least one additional property did not match the subschema",
     failingProperty: part.name,
-    details: schemaReasons(wanted, part),
+    details: schemaFailureReasons(wanted, part),
   };
 };
 
@@ -173,11 +182,11 @@ const required: Describe = (failure) => ({
 const dependencies: Describe = ({ wanted, value }) => {
   const there = new Set(partsOf(value).map(({ name }) => name));
   const failingDependencies: BsonDocument[] = [];
-  for (const [conditionalProperty, rule] of fieldsOf(wanted)) {
+  for (const [conditionalProperty, rule] of documentOrEmpty(wanted)) {
     if (!there.has(conditionalProperty)) continue;
     if (isDocument(rule)) {
       if (isValid(rule, value)) continue;
-      const details = schemaReasons(rule, value);
+      const details = schemaFailureReasons(rule, value);
       failingDependencies.push(documentOf({ conditionalProperty, details }));
     } else {
       const missingProperties = missing(rule, value);
@@ -191,8 +200,8 @@ const dependencies: Describe = ({ wanted, value }) => {
 /** Describes the first array item that does not satisfy the schema. */
 function badItem(reason: string, schema: BsonDocument, parts: readonly Part[]): NamedValues {
   const itemIndex = parts.findIndex((part) => !isValid(schema, part));
-  const details = schemaReasons(schema, parts[itemIndex] as Part);
-  return { ...namesOf(schema), reason, itemIndex, details };
+  const details = schemaFailureReasons(schema, parts[itemIndex] as Part);
+  return { ...schemaAnnotations(schema), reason, itemIndex, details };
 }
 
 const items: Describe = ({ wanted, value }) => {
@@ -204,7 +213,7 @@ const items: Describe = ({ wanted, value }) => {
   const details = schemas.flatMap((schema, itemIndex) => {
     const part = parts[itemIndex];
     if (part === undefined || !isDocument(schema) || isValid(schema, part)) return [];
-    return [documentOf({ itemIndex, details: schemaReasons(schema, part) })];
+    return [documentOf({ itemIndex, details: schemaFailureReasons(schema, part) })];
   });
   return { details };
 };
@@ -241,7 +250,13 @@ const schemasNotSatisfied: Describe = ({ wanted, value }) => {
   const schemas = isArray(wanted) ? wanted : [];
   const failed = schemas.flatMap((schema, index) => {
     if (!isDocument(schema) || isValid(schema, value)) return [];
-    return [documentOf({ index, ...namesOf(schema), details: schemaReasons(schema, value) })];
+    return [
+      documentOf({
+        index,
+        ...schemaAnnotations(schema),
+        details: schemaFailureReasons(schema, value),
+      }),
+    ];
   });
   return { schemasNotSatisfied: failed };
 };
@@ -301,6 +316,6 @@ const keywords: readonly (readonly [string, Describe])[] = [
 ];
 
 /** Wraps an encoded document as a RawValue. */
-export function asValue(document: Buffer): RawValue {
+export function documentAsRawValue(document: Buffer): RawValue {
   return { bytes: document, type: bsonTypes.document, at: 0, end: document.length };
 }

@@ -4,11 +4,11 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 import { mqlError } from "../../mql-error.ts";
 import type { MongoCodeName } from "../../mql-error.ts";
 import { showField } from "../../show-value.ts";
-import { isWhole, wholeNumber } from "../../whole-number.ts";
+import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
 import type { ValueTest } from "../value-test.ts";
 
 /** A keyword with its value, and the schema that it is in. */
-export interface Keyword {
+export interface SchemaKeyword {
   readonly name: string;
   readonly value: BsonValue;
   readonly schema: BsonDocument;
@@ -17,57 +17,57 @@ export interface Keyword {
 }
 
 /** Compiles a keyword. Returns undefined if the keyword does not constrain values. */
-export type KeywordCompiler = (keyword: Keyword) => ValueTest | undefined;
+export type KeywordCompiler = (keyword: SchemaKeyword) => ValueTest | undefined;
 
-export function refuse(text: string, code: MongoCodeName = "FailedToParse"): Error {
+export function schemaError(text: string, code: MongoCodeName = "FailedToParse"): Error {
   return mqlError(code, text, { details: { operator: "$jsonSchema" } });
 }
 
 /** Creates an error whose message begins with the name of the keyword. */
-export function refuseKeyword(
-  { name }: Pick<Keyword, "name">,
+export function keywordError(
+  { name }: Pick<SchemaKeyword, "name">,
   text: string,
   code?: MongoCodeName,
 ): Error {
-  return refuse(`$jsonSchema keyword '${name}' ${text}`, code);
+  return schemaError(`$jsonSchema keyword '${name}' ${text}`, code);
 }
 
-export function arrayOf(keyword: Keyword): BsonArray {
+export function parseKeywordArray(keyword: SchemaKeyword): BsonArray {
   const { value } = keyword;
   if (isArray(value)) return value;
   const found = `must be an array, but found an element of type ${typeName(value)}`;
-  throw refuseKeyword(keyword, found, "TypeMismatch");
+  throw keywordError(keyword, found, "TypeMismatch");
 }
 
-export function documentOf(keyword: Keyword): BsonDocument {
+export function parseKeywordDocument(keyword: SchemaKeyword): BsonDocument {
   if (isDocument(keyword.value)) return keyword.value;
-  throw refuseKeyword(keyword, "must be an object", "TypeMismatch");
+  throw keywordError(keyword, "must be an object", "TypeMismatch");
 }
 
 /** Parses a keyword's value as a non-empty array of distinct strings. */
-export function namesOf(keyword: Keyword): readonly string[] {
-  const names = arrayOf(keyword).map((each) => {
+export function parseKeywordNames(keyword: SchemaKeyword): readonly string[] {
+  const names = parseKeywordArray(keyword).map((each) => {
     if (typeof each === "string") return each;
     const found = `but found an element of type: ${typeName(each)}`;
-    throw refuseKeyword(keyword, `must be an array of strings, ${found}`, "TypeMismatch");
+    throw keywordError(keyword, `must be an array of strings, ${found}`, "TypeMismatch");
   });
-  if (names.length === 0) throw refuseKeyword(keyword, "cannot be an empty array");
+  if (names.length === 0) throw keywordError(keyword, "cannot be an empty array");
   if (new Set(names).size === names.length) return names;
-  throw refuseKeyword(keyword, "array cannot contain duplicate values");
+  throw keywordError(keyword, "array cannot contain duplicate values");
 }
 
 /** Parses a keyword's value as a non-negative integer. */
-export function countOf({ name, value }: Keyword): number {
+export function parseKeywordCount({ name, value }: SchemaKeyword): number {
   const shown = showField(name, value);
-  if (!isNumeric(value)) throw refuse(`Expected a number in: ${shown}`);
-  const whole = wholeNumber(value);
-  if (whole === undefined) throw refuse(`Cannot represent as a 64-bit integer: ${shown}`);
-  if (!isWhole(value)) throw refuse(`Expected an integer: ${shown}`);
-  if (whole < 0n) throw refuse(`Expected a non-negative number in: ${shown}`);
+  if (!isNumeric(value)) throw schemaError(`Expected a number in: ${shown}`);
+  const whole = truncateToInt64(value);
+  if (whole === undefined) throw schemaError(`Cannot represent as a 64-bit integer: ${shown}`);
+  if (!isWholeNumber(value)) throw schemaError(`Expected an integer: ${shown}`);
+  if (whole < 0n) throw schemaError(`Expected a non-negative number in: ${shown}`);
   return Number(whole);
 }
 
 /** Restricts a test to the given types. Values of other types always pass. */
-export function onlyFor(types: readonly number[], test: ValueTest): ValueTest {
+export function restrictToTypes(types: readonly number[], test: ValueTest): ValueTest {
   return (bytes, type, at) => !types.includes(type) || test(bytes, type, at);
 }

@@ -3,17 +3,24 @@ import { ElementCursor } from "../../../bson/read.ts";
 import { BsonRegex, bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compilePattern } from "../../pattern.ts";
-import { always, never } from "../value-test.ts";
+import { matchAlways, matchNever } from "../value-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { canonicalKey } from "./canonical.ts";
-import { countOf, documentOf, namesOf, onlyFor, refuse, refuseKeyword } from "./keyword.ts";
-import type { Keyword, KeywordCompiler } from "./keyword.ts";
+import {
+  parseKeywordCount,
+  parseKeywordDocument,
+  parseKeywordNames,
+  restrictToTypes,
+  schemaError,
+  keywordError,
+} from "./keyword.ts";
+import type { SchemaKeyword, KeywordCompiler } from "./keyword.ts";
 
 /** A test for one field or element. `place` is its index. */
 type ElementTest = (element: ElementCursor, place: number) => boolean;
 
 function forEach(type: number, test: ElementTest): ValueTest {
-  return onlyFor([type], (bytes, _type, at) => {
+  return restrictToTypes([type], (bytes, _type, at) => {
     const elements = new ElementCursor(bytes, at);
     for (let place = 0; elements.next(); place++) if (!test(elements, place)) return false;
     return true;
@@ -26,8 +33,8 @@ function countLimit(
   holds: (count: number, limit: number) => boolean,
 ): KeywordCompiler {
   return (keyword) => {
-    const wanted = countOf(keyword);
-    return onlyFor([type], (bytes, _type, at) => {
+    const wanted = parseKeywordCount(keyword);
+    return restrictToTypes([type], (bytes, _type, at) => {
       const elements = new ElementCursor(bytes, at);
       let count = 0;
       while (elements.next()) count++;
@@ -47,64 +54,69 @@ function hasAll(names: readonly string[]): ValueTest {
   };
 }
 
-function required(keyword: Keyword): ValueTest {
-  return onlyFor([bsonTypes.document], hasAll(namesOf(keyword)));
+function required(keyword: SchemaKeyword): ValueTest {
+  return restrictToTypes([bsonTypes.document], hasAll(parseKeywordNames(keyword)));
 }
 
-function schemasOf(keyword: Keyword, refusal: (name: string) => Error): Map<string, ValueTest> {
+function schemasOf(
+  keyword: SchemaKeyword,
+  refusal: (name: string) => Error,
+): Map<string, ValueTest> {
   const tests = new Map<string, ValueTest>();
-  for (const [name, value] of documentOf(keyword)) {
+  for (const [name, value] of parseKeywordDocument(keyword)) {
     if (!isDocument(value)) throw refusal(name);
     tests.set(name, keyword.compile(value));
   }
   return tests;
 }
 
-function properties(keyword: Keyword): ValueTest {
+function properties(keyword: SchemaKeyword): ValueTest {
   const tests = schemasOf(keyword, (name) => {
     const text = `Nested schema for $jsonSchema property '${name}' must be an object`;
-    return refuse(text, "TypeMismatch");
+    return schemaError(text, "TypeMismatch");
   });
   return forEach(bsonTypes.document, ({ name, bytes, type, at }) => {
     return tests.get(name)?.(bytes, type, at) ?? true;
   });
 }
 
-function patternProperties(keyword: Keyword): ValueTest {
+function patternProperties(keyword: SchemaKeyword): ValueTest {
   const tests = schemasOf(keyword, (name) => {
-    return refuseKeyword(keyword, `has property '${name}' which is not an object`, "TypeMismatch");
+    return keywordError(keyword, `has property '${name}' which is not an object`, "TypeMismatch");
   });
-  const patterns = [...tests].map(([name, test]) => ({ matches: nameTest(name), test }));
+  const patterns = [...tests].map(([name, test]) => ({ matches: propertyNameMatcher(name), test }));
   return forEach(bsonTypes.document, ({ name, bytes, type, at }) => {
     return patterns.every(({ matches, test }) => !matches(name) || test(bytes, type, at));
   });
 }
 
-export function nameTest(pattern: string): (name: string) => boolean {
+export function propertyNameMatcher(pattern: string): (name: string) => boolean {
   const compiled = compilePattern(new BsonRegex(pattern, ""));
   return (name) => compiled.test(name);
 }
 
 /** Tests the fields that neither `properties` nor `patternProperties` covers. */
-function additionalProperties(keyword: Keyword): ValueTest {
+function additionalProperties(keyword: SchemaKeyword): ValueTest {
   const test = booleanOrSchema(keyword, "must be an object or a boolean");
   const { schema } = keyword;
-  const known = fieldsOf(schema.get("properties"));
-  const patterns = [...fieldsOf(schema.get("patternProperties")).keys()].map(nameTest);
+  const known = documentOrEmpty(schema.get("properties"));
+  const patterns = [...documentOrEmpty(schema.get("patternProperties")).keys()].map(
+    propertyNameMatcher,
+  );
   return forEach(bsonTypes.document, ({ name, bytes, type, at }) => {
     if (known.has(name) || patterns.some((matches) => matches(name))) return true;
     return test(bytes, type, at);
   });
 }
 
-function booleanOrSchema(keyword: Keyword, expected: string): ValueTest {
+function booleanOrSchema(keyword: SchemaKeyword, expected: string): ValueTest {
   const { value, compile } = keyword;
-  if (typeof value === "boolean") return value ? always : never;
+  if (typeof value === "boolean") return value ? matchAlways : matchNever;
   if (isDocument(value)) return compile(value);
-  throw refuseKeyword(keyword, expected, "TypeMismatch");
+  throw keywordError(keyword, expected, "TypeMismatch");
 }
 
-export function fieldsOf(value: BsonValue | undefined): BsonDocument {
+export function documentOrEmpty(value: BsonValue | undefined): BsonDocument {
   return isDocument(value) ? value : new Map();
 }
 
@@ -112,38 +124,45 @@ export function fieldsOf(value: BsonValue | undefined): BsonDocument {
  * Compiles `dependencies`: if a field exists, certain other fields must exist or a schema must
  * match.
  */
-function dependencies(keyword: Keyword): ValueTest {
-  const rules = [...documentOf(keyword)].map(([name, value]) => {
+function dependencies(keyword: SchemaKeyword): ValueTest {
+  const rules = [...parseKeywordDocument(keyword)].map(([name, value]) => {
     return { exists: hasAll([name]), test: dependency(keyword, name, value) };
   });
-  return onlyFor([bsonTypes.document], (bytes, type, at) => {
+  return restrictToTypes([bsonTypes.document], (bytes, type, at) => {
     return rules.every(({ exists, test }) => !exists(bytes, type, at) || test(bytes, type, at));
   });
 }
 
-function dependency({ name: own, compile }: Keyword, name: string, value: BsonValue): ValueTest {
+function dependency(
+  { name: own, compile }: SchemaKeyword,
+  name: string,
+  value: BsonValue,
+): ValueTest {
   if (isDocument(value)) return compile(value);
   const where = `in $jsonSchema keyword '${own}'`;
   if (!isArray(value)) {
     const text = `property '${name}' ${where} must be either an object or an array`;
-    throw refuse(text, "TypeMismatch");
+    throw schemaError(text, "TypeMismatch");
   }
-  if (value.length === 0) throw refuse(`property '${name}' ${where} cannot be an empty array`);
+  if (value.length === 0) throw schemaError(`property '${name}' ${where} cannot be an empty array`);
   const names = value.map((each) => {
     if (typeof each === "string") return each;
     const found = `but found element of type: ${typeName(each)}`;
-    throw refuse(`array '${name}' ${where} can only contain strings, ${found}`, "TypeMismatch");
+    throw schemaError(
+      `array '${name}' ${where} can only contain strings, ${found}`,
+      "TypeMismatch",
+    );
   });
   const double = names.find((each, at) => names.indexOf(each) < at);
   if (double === undefined) return hasAll(names);
-  throw refuse(`array '${name}' ${where} contains duplicate element: ${double}`);
+  throw schemaError(`array '${name}' ${where} contains duplicate element: ${double}`);
 }
 
-function uniqueItems(keyword: Keyword): ValueTest | undefined {
+function uniqueItems(keyword: SchemaKeyword): ValueTest | undefined {
   const { value } = keyword;
-  if (typeof value !== "boolean") throw refuseKeyword(keyword, "must be a boolean", "TypeMismatch");
+  if (typeof value !== "boolean") throw keywordError(keyword, "must be a boolean", "TypeMismatch");
   if (!value) return undefined;
-  return onlyFor([bsonTypes.array], (bytes, _type, at) => {
+  return restrictToTypes([bsonTypes.array], (bytes, _type, at) => {
     const seen = new Set<string>();
     const elements = new ElementCursor(bytes, at);
     while (elements.next()) {
@@ -156,7 +175,7 @@ function uniqueItems(keyword: Keyword): ValueTest | undefined {
 }
 
 /** Compiles `items`, which is one schema for all elements or a schema for each position. */
-function items(keyword: Keyword): ValueTest {
+function items(keyword: SchemaKeyword): ValueTest {
   const { value, compile } = keyword;
   if (isDocument(value)) {
     const test = compile(value);
@@ -164,12 +183,12 @@ function items(keyword: Keyword): ValueTest {
   }
   if (!isArray(value)) {
     const text = `must be an array or an object, not ${typeName(value)}`;
-    throw refuseKeyword(keyword, text, "TypeMismatch");
+    throw keywordError(keyword, text, "TypeMismatch");
   }
   const tests = value.map((each) => {
     if (isDocument(each)) return compile(each);
     const text = "requires that each element of the array is an object, but found a";
-    throw refuseKeyword(keyword, `${text} ${typeName(each)}`, "TypeMismatch");
+    throw keywordError(keyword, `${text} ${typeName(each)}`, "TypeMismatch");
   });
   return forEach(bsonTypes.array, ({ bytes, type, at }, place) => {
     return tests[place]?.(bytes, type, at) ?? true;
@@ -177,7 +196,7 @@ function items(keyword: Keyword): ValueTest {
 }
 
 /** Tests the elements beyond the positions for which `items` lists schemas. */
-function additionalItems(keyword: Keyword): ValueTest | undefined {
+function additionalItems(keyword: SchemaKeyword): ValueTest | undefined {
   const found = typeName(keyword.value);
   const text = `must be either an object or a boolean, but got a ${found}`;
   const test = booleanOrSchema(keyword, text);

@@ -5,7 +5,7 @@
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { allOf } from "../value-test.ts";
 import type { ValueTest } from "../value-test.ts";
-import { refuse } from "./keyword.ts";
+import { schemaError } from "./keyword.ts";
 import type { KeywordCompiler } from "./keyword.ts";
 import { nestedKeywords } from "./nested-keywords.ts";
 import { valueKeywords } from "./value-keywords.ts";
@@ -26,7 +26,7 @@ const unsupported: ReadonlySet<string> = new Set(
 /** Throws an mqlError for a schema that is not valid. */
 export function schemaTest(schema: BsonDocument): ValueTest {
   if (schema.has("type") && schema.has("bsonType")) {
-    throw refuse("Cannot specify both $jsonSchema keywords 'type' and 'bsonType'");
+    throw schemaError("Cannot specify both $jsonSchema keywords 'type' and 'bsonType'");
   }
   const tests: ValueTest[] = [];
   for (const name of schema.keys()) {
@@ -42,7 +42,7 @@ export function keywordTest(schema: BsonDocument, name: string): ValueTest | und
   if (compileKeyword === undefined) {
     const isKnown = unsupported.has(name);
     const text = `$jsonSchema keyword '${name}' is not currently supported`;
-    throw refuse(isKnown ? text : `Unknown $jsonSchema keyword: ${name}`);
+    throw schemaError(isKnown ? text : `Unknown $jsonSchema keyword: ${name}`);
   }
   const value = schema.get(name) as BsonValue;
   return compileKeyword({ name, value, schema, compile: schemaTest });

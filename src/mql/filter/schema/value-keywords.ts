@@ -18,8 +18,14 @@ import { regexTest } from "../regex-test.ts";
 import { allOf, anyOf, textAt, valueAt } from "../value-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { canonicalKey } from "./canonical.ts";
-import { arrayOf, countOf, onlyFor, refuse, refuseKeyword } from "./keyword.ts";
-import type { Keyword, KeywordCompiler } from "./keyword.ts";
+import {
+  parseKeywordArray,
+  parseKeywordCount,
+  restrictToTypes,
+  schemaError,
+  keywordError,
+} from "./keyword.ts";
+import type { SchemaKeyword, KeywordCompiler } from "./keyword.ts";
 
 const numberTypes = [bsonTypes.int32, bsonTypes.int64, bsonTypes.double, bsonTypes.decimal128];
 
@@ -46,17 +52,17 @@ function types(find: (name: string) => readonly number[] | undefined): KeywordCo
     const found = names.map((name) => {
       if (typeof name !== "string") {
         const text = "must be either a string or an array of strings";
-        throw refuseKeyword(keyword, text, "TypeMismatch");
+        throw keywordError(keyword, text, "TypeMismatch");
       }
       if (name === "integer" && own === "type") {
-        throw refuse(`$jsonSchema type '${name}' is not currently supported.`);
+        throw schemaError(`$jsonSchema type '${name}' is not currently supported.`);
       }
       const known = find(name);
-      if (known === undefined) throw refuse(`Unknown type name alias: ${name}`, "BadValue");
+      if (known === undefined) throw schemaError(`Unknown type name alias: ${name}`, "BadValue");
       return known;
     });
-    if (names.length === 0) throw refuseKeyword(keyword, "must name at least one type");
-    if (new Set(names).size < names.length) throw refuseKeyword(keyword, "has duplicate values");
+    if (names.length === 0) throw keywordError(keyword, "must name at least one type");
+    if (new Set(names).size < names.length) throw keywordError(keyword, "has duplicate values");
     return typeTest(new Set(found.flat()));
   };
 }
@@ -64,9 +70,9 @@ function types(find: (name: string) => readonly number[] | undefined): KeywordCo
 function limit(operator: "lt" | "gt", exclusive: string): KeywordCompiler {
   return (keyword) => {
     const { value, schema } = keyword;
-    if (!isNumeric(value)) throw refuseKeyword(keyword, "must be a number", "TypeMismatch");
+    if (!isNumeric(value)) throw keywordError(keyword, "must be a number", "TypeMismatch");
     const isExclusive = schema.get(exclusive) === true;
-    return onlyFor(
+    return restrictToTypes(
       numberTypes,
       compareTest({ operator: isExclusive ? operator : `${operator}e`, value }),
     );
@@ -76,22 +82,22 @@ function limit(operator: "lt" | "gt", exclusive: string): KeywordCompiler {
 function exclusiveLimit(beside: string): KeywordCompiler {
   return (keyword) => {
     if (typeof keyword.value !== "boolean") {
-      throw refuseKeyword(keyword, "must be a boolean", "TypeMismatch");
+      throw keywordError(keyword, "must be a boolean", "TypeMismatch");
     }
     if (keyword.schema.has(beside)) return undefined;
     const name = `$jsonSchema keyword '${beside}'`;
-    throw refuse(`${name} must be a present if ${keyword.name} is present`);
+    throw schemaError(`${name} must be a present if ${keyword.name} is present`);
   };
 }
 
-function multipleOf(keyword: Keyword): ValueTest {
+function multipleOf(keyword: SchemaKeyword): ValueTest {
   const { value } = keyword;
-  if (!isNumeric(value)) throw refuseKeyword(keyword, "must be a number", "TypeMismatch");
+  if (!isNumeric(value)) throw keywordError(keyword, "must be a number", "TypeMismatch");
   const by = toDecimal(value);
   if (isZero(value) || (by.kind !== "nan" && by.isNegative)) {
-    throw refuseKeyword(keyword, "must have a positive value");
+    throw keywordError(keyword, "must have a positive value");
   }
-  return onlyFor(numberTypes, (bytes, type, at) => {
+  return restrictToTypes(numberTypes, (bytes, type, at) => {
     const own = toDecimal(valueAt(bytes, type, at) as BsonNumber);
     return isZeroDecimal(remainderOfDecimals(own, by));
   });
@@ -100,8 +106,8 @@ function multipleOf(keyword: Keyword): ValueTest {
 /** Lengths are in characters, not in bytes. */
 function lengthLimit(holds: (length: number, limit: number) => boolean): KeywordCompiler {
   return (keyword) => {
-    const wanted = countOf(keyword);
-    return onlyFor([bsonTypes.string], (bytes, _type, at) => {
+    const wanted = parseKeywordCount(keyword);
+    return restrictToTypes([bsonTypes.string], (bytes, _type, at) => {
       let length = 0;
       for (const _ of textAt(bytes, at)) length++;
       return holds(length, wanted);
@@ -109,18 +115,18 @@ function lengthLimit(holds: (length: number, limit: number) => boolean): Keyword
   };
 }
 
-function pattern(keyword: Keyword): ValueTest {
+function pattern(keyword: SchemaKeyword): ValueTest {
   const { value } = keyword;
-  if (typeof value !== "string") throw refuseKeyword(keyword, "must be a string", "TypeMismatch");
-  return onlyFor([bsonTypes.string], regexTest(new BsonRegex(value, "")));
+  if (typeof value !== "string") throw keywordError(keyword, "must be a string", "TypeMismatch");
+  return restrictToTypes([bsonTypes.string], regexTest(new BsonRegex(value, "")));
 }
 
-function enumeration(keyword: Keyword): ValueTest {
-  const values = arrayOf(keyword);
-  if (values.length === 0) throw refuseKeyword(keyword, "cannot be an empty array");
+function enumeration(keyword: SchemaKeyword): ValueTest {
+  const values = parseKeywordArray(keyword);
+  if (values.length === 0) throw keywordError(keyword, "cannot be an empty array");
   const keys = new Set(values.map(canonicalKey));
   if (keys.size < values.length) {
-    throw refuseKeyword(keyword, "array cannot contain duplicate values.");
+    throw keywordError(keyword, "array cannot contain duplicate values.");
   }
   return (bytes, type, at) => keys.has(canonicalKey(valueAt(bytes, type, at) as BsonValue));
 }
@@ -128,12 +134,12 @@ function enumeration(keyword: Keyword): ValueTest {
 function combined(join: (tests: readonly ValueTest[]) => ValueTest): KeywordCompiler {
   return (keyword) => {
     const { value, compile } = keyword;
-    if (!isArray(value)) throw refuseKeyword(keyword, "must be an array", "TypeMismatch");
-    if (value.length === 0) throw refuseKeyword(keyword, "must be a non-empty array", "BadValue");
+    if (!isArray(value)) throw keywordError(keyword, "must be an array", "TypeMismatch");
+    if (value.length === 0) throw keywordError(keyword, "must be a non-empty array", "BadValue");
     const tests = value.map((each) => {
       if (isDocument(each)) return compile(each);
       const found = `but found an element of type ${typeName(each)}`;
-      throw refuseKeyword(keyword, `must be an array of objects, ${found}`, "TypeMismatch");
+      throw keywordError(keyword, `must be an array of objects, ${found}`, "TypeMismatch");
     });
     return join(tests);
   };
@@ -143,19 +149,19 @@ function oneOf(tests: readonly ValueTest[]): ValueTest {
   return (bytes, type, at) => tests.filter((test) => test(bytes, type, at)).length === 1;
 }
 
-function not(keyword: Keyword): ValueTest {
+function not(keyword: SchemaKeyword): ValueTest {
   const { value } = keyword;
   if (!isDocument(value)) {
     const found = `must be an object, but found an element of type ${typeName(value)}`;
-    throw refuseKeyword(keyword, found, "TypeMismatch");
+    throw keywordError(keyword, found, "TypeMismatch");
   }
   const test = keyword.compile(value);
   return (bytes, type, at) => !test(bytes, type, at);
 }
 
-function comment(keyword: Keyword): undefined {
+function comment(keyword: SchemaKeyword): undefined {
   if (typeof keyword.value === "string") return undefined;
-  throw refuseKeyword(keyword, "must be of type string", "TypeMismatch");
+  throw keywordError(keyword, "must be of type string", "TypeMismatch");
 }
 
 export const valueKeywords: readonly (readonly [string, KeywordCompiler])[] = [

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { encoded } from "../../../../test/support/documents-fixture.ts";
 import { mongoCodeOf } from "../../mql-error.ts";
 import { TextIndex } from "./text-index.ts";
-import { textSearch } from "./text-search.ts";
+import { compileTextSearch } from "./text-search.ts";
 
 const weights = [
   ["title", 10],
@@ -35,7 +35,7 @@ test("textsOf() returns the indexed strings with their weights and languages", (
 
 test("a match is scored with its field's weight and its text's language", () => {
   const score = (index: TextIndex, text: string) => {
-    return textSearch(new Map([["$search", text]]), index).score(encoded(document));
+    return compileTextSearch(new Map([["$search", text]]), index).score(encoded(document));
   };
   const plain = new TextIndex({ weights, language: "none" });
   assert.equal(score(plain, "coffee"), 11);

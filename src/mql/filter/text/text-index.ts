@@ -5,10 +5,10 @@
 import { ElementCursor, findElement, readValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { insensitive, isLanguage, WordRules } from "./words.ts";
+import { indexSensitivity, isLanguage, TermExtractor } from "./words.ts";
 
 /** An indexed string of a document, with its weight and language. */
-export interface TextPart {
+export interface IndexedText {
   readonly text: string;
   readonly weight: number;
   readonly language: string;
@@ -64,8 +64,8 @@ export class TextIndex {
     return field;
   }
 
-  textsOf(document: Buffer): readonly TextPart[] {
-    const texts: TextPart[] = [];
+  textsOf(document: Buffer): readonly IndexedText[] {
+    const texts: IndexedText[] = [];
     const { language } = this;
     this.#visit(document, 0, { field: this.#root, language, isArray: false, texts });
     return texts;
@@ -75,7 +75,8 @@ export class TextIndex {
   termsOf(document: Buffer): ReadonlySet<string> {
     const terms = new Set<string>();
     for (const { text, language } of this.textsOf(document)) {
-      for (const term of WordRules.of(language, insensitive).termsOf(text)) terms.add(term);
+      for (const term of TermExtractor.of(language, indexSensitivity).termsOf(text))
+        terms.add(term);
     }
     return terms;
   }
@@ -86,7 +87,7 @@ export class TextIndex {
     this.#visit(document, 0, { field: this.#root, language, isArray: false, texts: undefined });
   }
 
-  #visit(bytes: Buffer, at: number, place: Place): void {
+  #visit(bytes: Buffer, at: number, place: VisitState): void {
     const { field, isArray, texts } = place;
     const language = isArray ? place.language : this.#languageAt(bytes, at, place);
     const elements = new ElementCursor(bytes, at);
@@ -107,7 +108,7 @@ export class TextIndex {
     }
   }
 
-  #languageAt(bytes: Buffer, at: number, { language, texts }: Place): string {
+  #languageAt(bytes: Buffer, at: number, { language, texts }: VisitState): string {
     const found = findElement(bytes, at, this.#languageField);
     if (found === undefined) return language;
     const own = readValue(found);
@@ -120,10 +121,10 @@ export class TextIndex {
   }
 }
 
-interface Place {
+interface VisitState {
   readonly field: Field | undefined;
   readonly language: string;
   readonly isArray: boolean;
   /** The collected strings, or undefined if the document is only being validated. */
-  readonly texts: TextPart[] | undefined;
+  readonly texts: IndexedText[] | undefined;
 }

@@ -4,7 +4,7 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { mongoCodeOf } from "../../mql-error.ts";
 import { TextIndex } from "./text-index.ts";
-import { textSearch } from "./text-search.ts";
+import { compileTextSearch } from "./text-search.ts";
 
 const subjects = [
   "coffee",
@@ -20,7 +20,7 @@ const subjects = [
 const subjectIndex = new TextIndex({ weights: [["a.subject", 1]] });
 
 function search(text: string, options: Readonly<Record<string, BsonValue>> = {}) {
-  return textSearch(new Map([["$search", text], ...Object.entries(options)]), subjectIndex);
+  return compileTextSearch(new Map([["$search", text], ...Object.entries(options)]), subjectIndex);
 }
 
 function documentOf(subject: string): Buffer {
@@ -62,7 +62,7 @@ test("the score grows with the fraction of a text that matches", () => {
 
 test('"$**" indexes all strings of a document', () => {
   const index = new TextIndex({ weights: [["$**", 1]] });
-  const { matches } = textSearch(new Map([["$search", "coffee"]]), index);
+  const { matches } = compileTextSearch(new Map([["$search", "coffee"]]), index);
   assert.ok(matches(documentOf("coffee")));
 });
 
@@ -74,9 +74,9 @@ test("$text refuses what MongoDB refuses", () => {
     [{ $search: "a", x: 1 }, 2],
   ];
   for (const [argument, code] of cases) {
-    const refused = () => textSearch(new Map(Object.entries(argument)), subjectIndex);
+    const refused = () => compileTextSearch(new Map(Object.entries(argument)), subjectIndex);
     assert.throws(refused, (error) => mongoCodeOf(error) === code);
   }
-  const noIndex = () => textSearch(new Map([["$search", "a"]]), undefined);
+  const noIndex = () => compileTextSearch(new Map([["$search", "a"]]), undefined);
   assert.throws(noIndex, (error) => mongoCodeOf(error) === 27);
 });

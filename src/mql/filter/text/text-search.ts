@@ -10,9 +10,9 @@ import { typeName } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { MongoCodeName } from "../../mql-error.ts";
-import type { TextIndex, TextPart } from "./text-index.ts";
-import { insensitive, isLanguage, WordRules } from "./words.ts";
-import type { Sensitivity } from "./words.ts";
+import type { TextIndex, IndexedText } from "./text-index.ts";
+import { indexSensitivity, isLanguage, TermExtractor } from "./words.ts";
+import type { TextSensitivity } from "./words.ts";
 
 export interface TextSearch {
   /** The index terms to look up. Every matching document has at least one of them. */
@@ -21,13 +21,13 @@ export interface TextSearch {
   score(document: Buffer): number;
 }
 
-export function textSearch(search: BsonDocument, index: TextIndex | undefined): TextSearch {
+export function compileTextSearch(search: BsonDocument, index: TextIndex | undefined): TextSearch {
   const { text, language: given, sensitivity } = parseSearch(search);
   if (index === undefined) throw refuse("text index required for $text query", "IndexNotFound");
   const language = given || index.language;
   const query = parseQuery(text, language, sensitivity);
   const isSensitive = sensitivity.isCaseSensitive || sensitivity.isDiacriticSensitive;
-  const terms = (isSensitive ? parseQuery(text, language, insensitive) : query).wanted;
+  const terms = (isSensitive ? parseQuery(text, language, indexSensitivity) : query).wanted;
   return {
     terms,
     matches: (document) => {
@@ -59,7 +59,7 @@ interface ParsedSearch {
   readonly text: string;
   /** The language of the query, or "" for the default language of the index. */
   readonly language: string;
-  readonly sensitivity: Sensitivity;
+  readonly sensitivity: TextSensitivity;
 }
 
 function parseSearch(search: BsonDocument): ParsedSearch {
@@ -84,7 +84,7 @@ function parseSearch(search: BsonDocument): ParsedSearch {
 }
 
 interface TextQuery {
-  readonly sensitivity: Sensitivity;
+  readonly sensitivity: TextSensitivity;
   readonly wanted: Set<string>;
   readonly unwanted: Set<string>;
   readonly phrases: string[];
@@ -101,8 +101,8 @@ const tokens = /(\s+)|(-)|"([^"]*)("?)|[^\s"-]+/gu;
  * Parses a search string. A minus after whitespace negates everything up to the next whitespace or
  * the end of a phrase.
  */
-function parseQuery(text: string, language: string, sensitivity: Sensitivity): TextQuery {
-  const rules = WordRules.of(language, sensitivity);
+function parseQuery(text: string, language: string, sensitivity: TextSensitivity): TextQuery {
+  const rules = TermExtractor.of(language, sensitivity);
   const query: TextQuery = {
     sensitivity,
     wanted: new Set(),
@@ -127,19 +127,19 @@ function parseQuery(text: string, language: string, sensitivity: Sensitivity): T
   return query;
 }
 
-function isFound(texts: readonly TextPart[], query: TextQuery): boolean {
+function isFound(texts: readonly IndexedText[], query: TextQuery): boolean {
   const { sensitivity, wanted, unwanted, phrases, unwantedPhrases } = query;
   let hasWanted = false;
   for (const { text, language } of texts) {
     if (hasWanted && unwanted.size === 0) break;
-    for (const term of WordRules.of(language, sensitivity).termsOf(text)) {
+    for (const term of TermExtractor.of(language, sensitivity).termsOf(text)) {
       if (unwanted.has(term)) return false;
       hasWanted ||= wanted.has(term);
     }
   }
   if (!hasWanted || phrases.length + unwantedPhrases.length === 0) return hasWanted;
   const plain = texts.map(({ text, language }) => {
-    const rules = WordRules.of(language, sensitivity);
+    const rules = TermExtractor.of(language, sensitivity);
     return { rules, text: rules.plainText(text) };
   });
   const isThere = (phrase: string): boolean => {
@@ -148,14 +148,14 @@ function isFound(texts: readonly TextPart[], query: TextQuery): boolean {
   return phrases.every(isThere) && !unwantedPhrases.some(isThere);
 }
 
-function hasTerm({ text, language }: TextPart, terms: ReadonlySet<string>): boolean {
-  return WordRules.of(language, insensitive)
+function hasTerm({ text, language }: IndexedText, terms: ReadonlySet<string>): boolean {
+  return TermExtractor.of(language, indexSensitivity)
     .termsOf(text)
     .some((term) => terms.has(term));
 }
 
-function scoreOf({ text, language }: TextPart, wanted: ReadonlySet<string>): number {
-  const terms = WordRules.of(language, insensitive).termsOf(text);
+function scoreOf({ text, language }: IndexedText, wanted: ReadonlySet<string>): number {
+  const terms = TermExtractor.of(language, indexSensitivity).termsOf(text);
   const counts = new Map<string, number>();
   for (const term of terms) if (wanted.has(term)) counts.set(term, (counts.get(term) ?? 0) + 1);
   let score = 0;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { insensitive, WordRules } from "./words.ts";
+import { indexSensitivity, TermExtractor } from "./words.ts";
 
 // Stored entries depend on these terms: if one changes, increase WORDS_VERSION.
 const cases: readonly (readonly [language: string, text: string, terms: string])[] = [
@@ -23,15 +23,19 @@ const cases: readonly (readonly [language: string, text: string, terms: string])
   ["turkish", "ve Işık İstanbul kitapları", "ısık istanbul kitap"],
 ];
 
-test("WordRules.termsOf() returns MongoDB's terms in each language", () => {
+test("TermExtractor.termsOf() returns MongoDB's terms in each language", () => {
   for (const [language, text, terms] of cases) {
-    assert.equal(WordRules.of(language, insensitive).termsOf(text).join(" "), terms, language);
+    assert.equal(
+      TermExtractor.of(language, indexSensitivity).termsOf(text).join(" "),
+      terms,
+      language,
+    );
   }
 });
 
-test("WordRules.termsOf() keeps capitals and diacritics on request", () => {
+test("TermExtractor.termsOf() keeps capitals and diacritics on request", () => {
   const termsOf = (isCaseSensitive: boolean, isDiacriticSensitive: boolean): string => {
-    const rules = WordRules.of("english", { isCaseSensitive, isDiacriticSensitive });
+    const rules = TermExtractor.of("english", { isCaseSensitive, isDiacriticSensitive });
     return rules.termsOf("The Cafés").join(" ");
   };
   assert.deepEqual([termsOf(true, false), termsOf(false, true)], ["Cafe", "café"]);

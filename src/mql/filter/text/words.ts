@@ -13,13 +13,16 @@ import { stopWords } from "./stop-words.ts";
  */
 export const WORDS_VERSION = 1;
 
-export interface Sensitivity {
+export interface TextSensitivity {
   readonly isCaseSensitive: boolean;
   readonly isDiacriticSensitive: boolean;
 }
 
 /** The sensitivity of index entries, which ignore case and diacritics. */
-export const insensitive: Sensitivity = { isCaseSensitive: false, isDiacriticSensitive: false };
+export const indexSensitivity: TextSensitivity = {
+  isCaseSensitive: false,
+  isDiacriticSensitive: false,
+};
 
 const languagesByCode: Readonly<Record<string, string>> = {
   da: "danish",
@@ -68,11 +71,11 @@ const CACHED_LENGTH_MAX = 12;
 /** Longer words are not stemmed, because stemmers take quadratic time for some long words. */
 const STEMMED_LENGTH_MAX = 256;
 
-const allRules = new Map<string, WordRules>();
+const allRules = new Map<string, TermExtractor>();
 let cachedCount = 0;
 
-export class WordRules {
-  readonly #sensitivity: Sensitivity;
+export class TermExtractor {
+  readonly #sensitivity: TextSensitivity;
   readonly #isTurkish: boolean;
   readonly #words: RegExp;
   readonly #diacritics = new RegExp(diacritics, "gu");
@@ -80,7 +83,7 @@ export class WordRules {
   readonly #stem: Stemmer | undefined;
   readonly #cache = new Map<string, string>();
 
-  private constructor(language: string, sensitivity: Sensitivity) {
+  private constructor(language: string, sensitivity: TextSensitivity) {
     this.#sensitivity = sensitivity;
     this.#isTurkish = language === "turkish";
     // Only English words contain apostrophes.
@@ -92,10 +95,10 @@ export class WordRules {
   /**
    * Returns the shared rules for a language. An unknown language has no stop words and no stemming.
    */
-  static of(name: string, sensitivity: Sensitivity): WordRules {
+  static of(name: string, sensitivity: TextSensitivity): TermExtractor {
     const language = languages.get(name.toLowerCase()) ?? "none";
     const key = `${language} ${sensitivity.isCaseSensitive} ${sensitivity.isDiacriticSensitive}`;
-    return getOrCreate(allRules, key, () => new WordRules(language, sensitivity));
+    return getOrCreate(allRules, key, () => new TermExtractor(language, sensitivity));
   }
 
   /** Returns the terms of a text in word order. */

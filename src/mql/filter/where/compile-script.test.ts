@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import { mongoCodeOf } from "../../mql-error.ts";
-import { compileScript } from "./compile-script.ts";
+import { compileWhereScript } from "./compile-script.ts";
 
 const document = parseExtendedDocument(`{
   "a": 3, "b": {"$numberLong": "3"}, "text": "Bob", "empty": "", "none": null, "tags": ["x", "y"],
@@ -11,7 +11,7 @@ const document = parseExtendedDocument(`{
 }`);
 
 function matches(script: string): boolean {
-  return compileScript(script, 100)(document);
+  return compileWhereScript(script, 100)(document);
 }
 
 const trueScripts = [
@@ -49,7 +49,7 @@ test("$where rejects scripts that are not expressions or cannot be evaluated", (
   const scripts = ["", "this.a;this.b", "while (true) {}", "process.exit()", "this.a = 1", deep];
   for (const script of [...scripts, `"${"x".repeat(10_000)}"`]) {
     assert.throws(
-      () => compileScript(script, 0),
+      () => compileWhereScript(script, 0),
       (error) => mongoCodeOf(error) === 139,
       script,
     );
@@ -60,7 +60,7 @@ test("$where rejects scripts that are not expressions or cannot be evaluated", (
 });
 
 test("sleep() in $where uses up one time budget for all documents", () => {
-  const run = compileScript("sleep(40) || true", 100);
+  const run = compileWhereScript("sleep(40) || true", 100);
   assert.deepEqual([run(document), run(document)], [true, true]);
   assert.throws(() => run(document), { message: "operation exceeded time limit" });
 });

@@ -19,10 +19,10 @@ const DEPTH_MAX = 50;
 
 const operations: readonly ReadonlyMap<string, Operation>[] = [
   new Map<string, Operation>([
-    ["===", values.isSame],
-    ["!==", (a, b) => !values.isSame(a, b)],
-    ["==", values.isAlike],
-    ["!=", (a, b) => !values.isAlike(a, b)],
+    ["===", values.strictEquals],
+    ["!==", (a, b) => !values.strictEquals(a, b)],
+    ["==", values.looseEquals],
+    ["!=", (a, b) => !values.looseEquals(a, b)],
   ]),
   new Map<string, Operation>([
     ["<", values.isLess],
@@ -31,13 +31,13 @@ const operations: readonly ReadonlyMap<string, Operation>[] = [
     [">=", (a, b) => values.isAtMost(b, a)],
   ]),
   new Map<string, Operation>([
-    ["+", values.sumOf],
-    ["-", (a, b) => values.numberOf(a) - values.numberOf(b)],
+    ["+", values.addOrConcat],
+    ["-", (a, b) => values.toNumber(a) - values.toNumber(b)],
   ]),
   new Map<string, Operation>([
-    ["*", (a, b) => values.numberOf(a) * values.numberOf(b)],
-    ["/", (a, b) => values.numberOf(a) / values.numberOf(b)],
-    ["%", (a, b) => values.numberOf(a) % values.numberOf(b)],
+    ["*", (a, b) => values.toNumber(a) * values.toNumber(b)],
+    ["/", (a, b) => values.toNumber(a) / values.toNumber(b)],
+    ["%", (a, b) => values.toNumber(a) % values.toNumber(b)],
   ]),
 ];
 
@@ -54,7 +54,7 @@ const constants: ReadonlyMap<string, ScriptValue> = new Map<string, ScriptValue>
  * Compiles a script to a predicate. `sleepMs` is the total time that sleep() may request across all
  * documents.
  */
-export function compileScript(
+export function compileWhereScript(
   script: string,
   sleepMs: number,
 ): (document: BsonDocument) => boolean {
@@ -157,7 +157,7 @@ class ScriptCompiler {
     if (next.value === "!") return (self) => !values.isTruthy(operand(self));
     if (next.value === "typeof") return (self) => values.typeOfValue(operand(self));
     const factor = next.value === "-" ? -1 : 1;
-    return (self) => factor * values.numberOf(operand(self));
+    return (self) => factor * values.toNumber(operand(self));
   }
 
   /** Parses a value followed by any number of .name, [index] and .method(argument) suffixes. */
@@ -218,7 +218,7 @@ class ScriptCompiler {
     this.#tokens.expect("(");
     const argument = this.#argument();
     return (self) => {
-      this.#sleepMs -= Math.max(0, values.numberOf(argument(self)) || 0);
+      this.#sleepMs -= Math.max(0, values.toNumber(argument(self)) || 0);
       if (this.#sleepMs >= 0) return undefined;
       throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
     };

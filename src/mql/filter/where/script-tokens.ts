@@ -26,7 +26,7 @@ export class ScriptTokens {
    * Whether the previous token ended a value. If so, "/" is a division instead of the start of a
    * regular expression.
    */
-  #isBehindValue = false;
+  #isAfterValue = false;
 
   constructor(script: string) {
     if (script.length > SCRIPT_LENGTH_MAX) {
@@ -40,7 +40,7 @@ export class ScriptTokens {
       this.#next = this.#read();
       const { kind, value } = this.#next;
       const words = kind === "sign" ? [")", "]"] : ["return", "typeof"];
-      this.#isBehindValue = words.includes(String(value)) === (kind === "sign");
+      this.#isAfterValue = words.includes(String(value)) === (kind === "sign");
     }
     return this.#next;
   }
@@ -84,7 +84,7 @@ export class ScriptTokens {
     if (digits !== undefined) return { kind: "number", value: Number(digits) };
     const quoted = this.#match(text)?.[0];
     if (quoted !== undefined) return { kind: "text", value: unquoted(quoted) };
-    const pattern = this.#isBehindValue ? undefined : this.#match(regex);
+    const pattern = this.#isAfterValue ? undefined : this.#match(regex);
     if (pattern !== undefined) {
       const [, source = "", flags = ""] = pattern;
       return { kind: "regex", value: new BsonRegex(source, flags.replaceAll(/[guy]/g, "")) };

@@ -10,7 +10,7 @@ import {
   typeName,
 } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { checkText } from "../../expression/work.ts";
+import { checkStringLength } from "../../expression/work.ts";
 import { mqlError } from "../../mql-error.ts";
 import { compilePattern } from "../../pattern.ts";
 
@@ -30,7 +30,7 @@ export function isTruthy(value: ScriptValue): boolean {
   return typeof given === "number" ? given !== 0 && !Number.isNaN(given) : Boolean(given);
 }
 
-export function numberOf(value: ScriptValue): number {
+export function toNumber(value: ScriptValue): number {
   if (isNumeric(value)) return toDouble(value);
   if (value instanceof BsonDate) return Number(value.ms);
   return typeof value === "object" && value !== null ? Number.NaN : Number(value);
@@ -44,31 +44,31 @@ function textOf(value: ScriptValue): string {
 }
 
 /** Implements the === operator. */
-export function isSame(a: ScriptValue, b: ScriptValue): boolean {
+export function strictEquals(a: ScriptValue, b: ScriptValue): boolean {
   return plain(a) === plain(b);
 }
 
 /** Implements the == operator. */
-export function isAlike(a: ScriptValue, b: ScriptValue): boolean {
+export function looseEquals(a: ScriptValue, b: ScriptValue): boolean {
   const left = plain(a) ?? null;
   const right = plain(b) ?? null;
   if (left === null || right === null || typeof left === typeof right) return left === right;
-  return numberOf(left) === numberOf(right);
+  return toNumber(left) === toNumber(right);
 }
 
 export function isLess(a: ScriptValue, b: ScriptValue): boolean {
-  return typeof a === "string" && typeof b === "string" ? a < b : numberOf(a) < numberOf(b);
+  return typeof a === "string" && typeof b === "string" ? a < b : toNumber(a) < toNumber(b);
 }
 
 export function isAtMost(a: ScriptValue, b: ScriptValue): boolean {
-  return typeof a === "string" && typeof b === "string" ? a <= b : numberOf(a) <= numberOf(b);
+  return typeof a === "string" && typeof b === "string" ? a <= b : toNumber(a) <= toNumber(b);
 }
 
-export function sumOf(a: ScriptValue, b: ScriptValue): ScriptValue {
-  if (typeof a !== "string" && typeof b !== "string") return numberOf(a) + numberOf(b);
+export function addOrConcat(a: ScriptValue, b: ScriptValue): ScriptValue {
+  if (typeof a !== "string" && typeof b !== "string") return toNumber(a) + toNumber(b);
   const left = textOf(a);
   const right = textOf(b);
-  checkText(left.length + right.length, "$where");
+  checkStringLength(left.length + right.length, "$where");
   return left + right;
 }
 
@@ -90,8 +90,8 @@ export function memberOf(target: ScriptValue, name: ScriptValue): ScriptValue {
 
 type Method<T> = (target: T, argument: ScriptValue) => ScriptValue;
 
-const ofTexts: Readonly<Record<string, Method<string>>> = {
-  charAt: (text, at) => text.charAt(numberOf(at ?? 0)),
+const stringMethods: Readonly<Record<string, Method<string>>> = {
+  charAt: (text, at) => text.charAt(toNumber(at ?? 0)),
   endsWith: (text, end) => text.endsWith(textOf(end)),
   includes: (text, part) => text.includes(textOf(part)),
   indexOf: (text, part) => text.indexOf(textOf(part)),
@@ -102,12 +102,12 @@ const ofTexts: Readonly<Record<string, Method<string>>> = {
   trim: (text) => text.trim(),
 };
 
-const ofArrays: Readonly<Record<string, Method<readonly BsonValue[]>>> = {
-  includes: (values, value) => values.some((each) => isSame(each, value)),
-  indexOf: (values, value) => values.findIndex((each) => isSame(each, value)),
+const arrayMethods: Readonly<Record<string, Method<readonly BsonValue[]>>> = {
+  includes: (values, value) => values.some((each) => strictEquals(each, value)),
+  indexOf: (values, value) => values.findIndex((each) => strictEquals(each, value)),
 };
 
-const ofDates: Readonly<Record<string, Method<Date>>> = {
+const dateMethods: Readonly<Record<string, Method<Date>>> = {
   getDate: (date) => date.getUTCDate(),
   getDay: (date) => date.getUTCDay(),
   getFullYear: (date) => date.getUTCFullYear(),
@@ -134,9 +134,9 @@ export function callMethod(target: ScriptValue, name: string, argument: ScriptVa
     const found = Object.hasOwn(methods, name) ? methods[name] : undefined;
     method = found && (() => found(value, argument));
   };
-  if (typeof target === "string") own(ofTexts, target);
-  else if (isArray(target)) own(ofArrays, target);
-  else if (target instanceof BsonDate) own(ofDates, new Date(Number(target.ms)));
+  if (typeof target === "string") own(stringMethods, target);
+  else if (isArray(target)) own(arrayMethods, target);
+  else if (target instanceof BsonDate) own(dateMethods, new Date(Number(target.ms)));
   else if (target instanceof BsonRegex && name === "test") {
     method = () => isMatch(target, textOf(argument));
   }

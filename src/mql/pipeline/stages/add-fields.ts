@@ -3,14 +3,19 @@ import { isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { mqlError } from "../../mql-error.ts";
-import { eachDocument } from "../each-document.ts";
-import { inStage } from "../invalid-stage.ts";
-import { fieldPath } from "../field-path.ts";
-import { childOf, fieldsOfNode, newNode, projector } from "../projection-tree.ts";
+import { mapDocuments } from "../each-document.ts";
+import { withStageErrorPrefix } from "../invalid-stage.ts";
+import { parseFieldPath } from "../field-path.ts";
+import {
+  getOrCreateChild,
+  fieldsOfNode,
+  newProjectionNode,
+  createProjector,
+} from "../projection-tree.ts";
 import type { ProjectionNode } from "../projection-tree.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { variablesOf } from "../stage.ts";
-import type { Place } from "./project.ts";
+import type { ProjectionPosition } from "./project.ts";
 
 export function compileAddFields(argument: BsonValue, context: StageContext): Stage {
   return additionStage("$addFields", argument, context);
@@ -25,17 +30,17 @@ function additionStage(stage: string, argument: BsonValue, context: StageContext
     const found = typeName(argument);
     throw mqlError(40272, `${stage} specification stage must be an object, got ${found}`);
   }
-  const node = inStage(stage, () => additions(argument, context));
-  const project = projector("addition", node, variablesOf(context));
+  const node = withStageErrorPrefix(stage, () => additions(argument, context));
+  const project = createProjector("addition", node, variablesOf(context));
   return {
     fields: fieldsOfNode(node),
     passes: (field) => !node.order.includes(field),
-    run: (documents) => eachDocument(documents, project),
+    run: (documents) => mapDocuments(documents, project),
   };
 }
 
 function additions(argument: BsonDocument, context: StageContext): ProjectionNode {
-  const root = newNode();
+  const root = newProjectionNode();
   for (const [path, value] of argument) addValue({ root, context, prefix: [] }, path, value);
   return root;
 }
@@ -48,7 +53,7 @@ interface Addition {
 
 function addValue(addition: Addition, name: string, value: BsonValue): void {
   const { root, context, prefix } = addition;
-  const path = [...prefix, ...fieldPath(name)];
+  const path = [...prefix, ...parseFieldPath(name)];
   if (isDocument(value) && value.size > 0 && !isOperator(value)) {
     for (const [inner, each] of value) {
       if (inner.includes(".")) {
@@ -79,7 +84,7 @@ function isOperator(value: BsonDocument): boolean {
  * path.
  */
 function parentOf(root: ProjectionNode, path: readonly string[]): ProjectionNode {
-  const place = placeOfAddition(root, path);
+  const place = positionOfAddedField(root, path);
   if (place !== undefined) return place.parent;
   const text = "specification contains two conflicting paths. Cannot specify both";
   const other = conflictOf(root, path).join(".");
@@ -90,13 +95,16 @@ function parentOf(root: ProjectionNode, path: readonly string[]): ProjectionNode
  * Returns the position of a new field in the tree, creating nodes as needed. Returns undefined if
  * the path conflicts with another path.
  */
-export function placeOfAddition(root: ProjectionNode, path: readonly string[]): Place | undefined {
+export function positionOfAddedField(
+  root: ProjectionNode,
+  path: readonly string[],
+): ProjectionPosition | undefined {
   let node = root;
   for (const [at, name] of path.entries()) {
     const isLast = at === path.length - 1;
     if (node.computed.has(name) || (isLast && node.children.has(name))) return undefined;
     if (isLast) return { parent: node, name };
-    node = childOf(node, name);
+    node = getOrCreateChild(node, name);
   }
   return undefined;
 }

@@ -9,22 +9,22 @@ import { isDocument, isInt32, isNumeric, typeName } from "../../../bson/types.ts
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
-import { valuesInSteps } from "../../large-values.ts";
+import { decodeInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { ExternalSort } from "../../spill/external-sort.ts";
-import { valueOrder } from "../../spill/key-order.ts";
+import { valueKeyOrder } from "../../spill/key-order.ts";
 import type { Steps } from "../../steps.ts";
-import { eachDocument } from "../each-document.ts";
+import { mapDocuments } from "../each-document.ts";
 import { granularityNamed } from "../granularity.ts";
 import type { Granularity } from "../granularity.ts";
 import { GroupFields } from "../group-fields.ts";
-import type { GroupValues, InputPlaces } from "../group-fields.ts";
-import { holding } from "../held-bytes.ts";
-import type { HeldBytes } from "../held-bytes.ts";
+import type { GroupAccumulators, AccumulatorInputs } from "../group-fields.ts";
+import { withMemoryTracker } from "../held-bytes.ts";
+import type { StageMemoryTracker } from "../held-bytes.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { joinFields, variablesOf } from "../stage.ts";
-import { checkGroupBy, outputOf } from "./bucket.ts";
+import { unionOfFields, variablesOf } from "../stage.ts";
+import { checkGroupBy, parseBucketOutput } from "./bucket.ts";
 
 interface BucketRule {
   readonly groupBy: Expression;
@@ -37,10 +37,10 @@ interface BucketRule {
 export function compileBucketAuto(argument: BsonValue, context: StageContext): Stage {
   const rule = ruleOf(argument, context);
   return {
-    fields: joinFields([rule.groupBy.fields, rule.fields.reads]),
+    fields: unionOfFields([rule.groupBy.fields, rule.fields.reads]),
     isBound: true,
     run: (documents) => {
-      return holding("$bucketAuto", context, (held) => bucketed(documents, rule, held));
+      return withMemoryTracker("$bucketAuto", context, (held) => bucketed(documents, rule, held));
     },
   };
 }
@@ -66,7 +66,10 @@ function ruleOf(argument: BsonValue, context: StageContext): BucketRule {
     groupBy: compileExpression(groupBy, context),
     count,
     granularity: granularityOf(argument.get("granularity")),
-    fields: new GroupFields(outputOf(argument.get("output"), 40244, "$bucketAuto"), context),
+    fields: new GroupFields(
+      parseBucketOutput(argument.get("output"), 40244, "$bucketAuto"),
+      context,
+    ),
     context,
   };
 }
@@ -103,13 +106,13 @@ type Key = readonly [BsonValue];
 function* bucketed(
   documents: Steps<MqlDocument>,
   rule: BucketRule,
-  held: HeldBytes,
+  held: StageMemoryTracker,
 ): Steps<MqlDocument> {
   const { groupBy, fields, context } = rule;
   const compareText = context.collation?.compareText;
-  const order = valueOrder<Key>((a, b) => compareValues(a[0], b[0], compareText));
+  const order = valueKeyOrder<Key>((a, b) => compareValues(a[0], b[0], compareText));
   const sort = new ExternalSort("$bucketAuto", order, context.memory);
-  const inputs: InputPlaces = { slots: fields.slots(), values: undefined, into: [] };
+  const inputs: AccumulatorInputs = { slots: fields.slots(), values: undefined, into: [] };
   const read = (document: MqlDocument): BsonValue => {
     const value = groupBy.evaluate(document, variablesOf(context)) ?? null;
     if (rule.granularity !== undefined) checkNumber(value);
@@ -118,7 +121,7 @@ function* bucketed(
     return value;
   };
   try {
-    for (const value of eachDocument(documents, read)) {
+    for (const value of mapDocuments(documents, read)) {
       if (value === undefined) yield undefined;
       else if (sort.add([value], GroupFields.pack(inputs.into))) yield* sort.flush();
     }
@@ -146,7 +149,7 @@ function checkNumber(value: BsonValue): void {
 function* bucketsOf(
   sort: ExternalSort<Key>,
   rule: BucketRule,
-  held: HeldBytes,
+  held: StageMemoryTracker,
 ): Steps<BsonDocument> {
   const { count, fields } = rule;
   const size = Math.max(1, Math.round(sort.count / count));
@@ -170,7 +173,7 @@ function* bucketsOf(
       bucket.takes(value);
     }
     const { values } = bucket;
-    const inputs = fields.unpack(yield* valuesInSteps(entry.document));
+    const inputs = fields.unpack(yield* decodeInSteps(entry.document));
     const isLarge = fields.hasLarge(values, inputs);
     held.add(isLarge ? yield* fields.addInSteps(values, inputs) : fields.add(values, inputs));
   }
@@ -178,7 +181,7 @@ function* bucketsOf(
 }
 
 class Bucket {
-  readonly values: GroupValues;
+  readonly values: GroupAccumulators;
   readonly #rule: BucketRule;
   readonly #lower: BsonValue;
   /**

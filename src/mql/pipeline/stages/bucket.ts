@@ -59,7 +59,7 @@ export function compileBucket(argument: BsonValue, context: StageContext): Stage
   const boundaries = boundariesOf(given, context);
   const other = defaultOf(argument.get("default"), boundaries, context);
   const id = rangeOf(compileExpression(groupBy, context), { boundaries, other }, context);
-  const output = outputOf(argument.get("output"), 40196, "$bucket");
+  const output = parseBucketOutput(argument.get("output"), 40196, "$bucket");
   return sorted(groupStage({ id }, output, context), new Map([["_id", 1]]), context);
 }
 
@@ -80,7 +80,11 @@ export function checkGroupBy(groupBy: BsonValue, code: number, stage: string): v
 }
 
 /** Validates the `output` option. The default output is a count of the documents. */
-export function outputOf(output: BsonValue | undefined, code: number, stage: string): BsonDocument {
+export function parseBucketOutput(
+  output: BsonValue | undefined,
+  code: number,
+  stage: string,
+): BsonDocument {
   if (output === undefined) return new Map([["count", oneEach]]);
   if (isDocument(output)) return output;
   const text = `The ${stage} 'output' field must be an object`;

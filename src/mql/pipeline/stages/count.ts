@@ -8,7 +8,7 @@ import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { Steps } from "../../steps.ts";
 import type { Stage } from "../stage.ts";
-import { noFields, TURN_DOCUMENTS } from "../stage.ts";
+import { noFields, DOCUMENTS_PER_SLICE } from "../stage.ts";
 
 export function compileCount(argument: BsonValue): Stage {
   const field = countField(argument);
@@ -35,7 +35,7 @@ function* counted(documents: Steps<MqlDocument>, field: string): Steps<MqlDocume
   let count = 0;
   for (const document of documents) {
     if (document === undefined) yield undefined;
-    else if (++count % TURN_DOCUMENTS === 0) yield undefined;
+    else if (++count % DOCUMENTS_PER_SLICE === 0) yield undefined;
   }
   if (count > 0) yield new Map([[field, isInt32(count) ? count : BigInt(count)]]);
 }

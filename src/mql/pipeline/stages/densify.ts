@@ -11,22 +11,22 @@ import { mqlError } from "../../mql-error.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import type { SortOrder } from "../../sort-order.ts";
 import type { Steps } from "../../steps.ts";
-import { bytesOfValue } from "../../value-memory.ts";
-import { isWhole } from "../../whole-number.ts";
+import { measureValueMemory } from "../../value-memory.ts";
+import { isWholeNumber } from "../../whole-number.ts";
 import { timeAdder } from "../add-time.ts";
-import { fieldPath, valueAtPath, withValueAt } from "../field-path.ts";
+import { parseFieldPath, valueAtPath, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import { groupKey } from "../group-key.ts";
-import { holding } from "../held-bytes.ts";
-import type { HeldBytes } from "../held-bytes.ts";
+import { withMemoryTracker } from "../held-bytes.ts";
+import type { StageMemoryTracker } from "../held-bytes.ts";
 import { StageOptions } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { documentArgument, isTurnAfter } from "../stage.ts";
+import { documentArgument, shouldPauseAfter } from "../stage.ts";
 
 type Value = BsonNumber | BsonDate;
 type Bounds = "full" | "partition" | { readonly lower: Value; readonly upper: Value };
 
-interface Densifying {
+interface DensifySpec {
   readonly field: FieldPath;
   readonly partitions: readonly FieldPath[];
   readonly bounds: Bounds;
@@ -42,12 +42,14 @@ export function compileDensify(argument: BsonValue, context: StageContext): Stag
     fields: undefined,
     run: (documents) => {
       const sorted = sortDocuments(documents, rule.order, { memory: context.memory });
-      return holding("$densify", context, (held) => new Densifier(rule, held).run(sorted));
+      return withMemoryTracker("$densify", context, (held) =>
+        new Densifier(rule, held).run(sorted),
+      );
     },
   };
 }
 
-function ruleOf(argument: BsonValue, context: StageContext): Densifying {
+function ruleOf(argument: BsonValue, context: StageContext): DensifySpec {
   const names = ["field", "partitionByFields", "range"];
   const options = new StageOptions("$densify", documentArgument(argument, "$densify"), names);
   const range = new StageOptions("$densify.range", options.document("range"), [
@@ -64,7 +66,7 @@ function ruleOf(argument: BsonValue, context: StageContext): Densifying {
     throw mqlError(5733401, text);
   }
   const unit = range.get("unit") === undefined ? undefined : range.text("unit");
-  if (unit !== undefined && !isWhole(step)) {
+  if (unit !== undefined && !isWholeNumber(step)) {
     const text = "The step parameter in a range statement must be a whole number when densifying a";
     throw mqlError(6586400, `${text} date range`);
   }
@@ -78,8 +80,8 @@ function ruleOf(argument: BsonValue, context: StageContext): Densifying {
   const sorted = bounds === "full" ? [field] : [...partitions, field];
   const addTime = unit === undefined ? undefined : timeAdder(unit, context);
   return {
-    field: fieldPath(field),
-    partitions: partitions.map(fieldPath),
+    field: parseFieldPath(field),
+    partitions: partitions.map(parseFieldPath),
     bounds,
     isTime: unit !== undefined,
     order: compileSort(new Map(sorted.map((path) => [path, 1])), context),
@@ -140,14 +142,14 @@ interface Partition {
  * bounds are "full".
  */
 class Densifier {
-  readonly #rule: Densifying;
+  readonly #rule: DensifySpec;
   readonly #partitions = new Map<string, Partition>();
-  readonly #held: HeldBytes;
+  readonly #held: StageMemoryTracker;
   #lowest: Value | undefined;
   #highest: Value | undefined;
   #generated = 0;
 
-  constructor(rule: Densifying, held: HeldBytes) {
+  constructor(rule: DensifySpec, held: StageMemoryTracker) {
     this.#rule = rule;
     this.#held = held;
   }
@@ -202,7 +204,7 @@ class Densifier {
   #partitionOf(fields: BsonDocument, first: Value): Partition {
     const key = groupKey(fields);
     return getOrCreate(this.#partitions, key, () => {
-      this.#held.add(key.length + bytesOfValue(fields));
+      this.#held.add(key.length + measureValueMemory(fields));
       return { fields, next: first };
     });
   }
@@ -210,7 +212,7 @@ class Densifier {
   *#rest(isWanted: (value: Value) => boolean): Steps<MqlDocument> {
     for (const partition of this.#partitions.values()) {
       yield* this.#fill(partition, isWanted);
-      if (isTurnAfter(partition.fields)) yield undefined;
+      if (shouldPauseAfter(partition.fields)) yield undefined;
     }
   }
 
@@ -222,16 +224,16 @@ class Densifier {
           `Generated ${this.#generated} documents in $densify, which is over the ` + `limit of`;
         throw mqlError(5897900, `${text} ${GENERATED_MAX}`, { kind: "TOO_LARGE" });
       }
-      checkPlace(partition.fields, field);
+      checkPathConflict(partition.fields, field);
       yield withValueAt(partition.fields, field, partition.next);
-      if (isTurnAfter(partition.fields)) yield undefined;
+      if (shouldPauseAfter(partition.fields)) yield undefined;
       partition.next = next(partition.next);
     }
   }
 }
 
 /** Throws if a partition field conflicts with the path of the generated value. */
-function checkPlace(fields: BsonDocument, path: FieldPath): void {
+function checkPathConflict(fields: BsonDocument, path: FieldPath): void {
   let inner: BsonValue | undefined = fields;
   for (const name of path) {
     inner = isDocument(inner) ? inner.get(name) : undefined;

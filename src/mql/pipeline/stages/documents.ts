@@ -3,9 +3,9 @@ import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { mqlError } from "../../mql-error.ts";
-import { pausing } from "../../pauses.ts";
+import { computeWithPauses } from "../../pauses.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { isTurnAfter, noFields, variablesOf } from "../stage.ts";
+import { shouldPauseAfter, noFields, variablesOf } from "../stage.ts";
 
 export function compileDocuments(argument: BsonValue, context: StageContext): Stage {
   const expression = compileExpression(argument, context);
@@ -14,7 +14,7 @@ export function compileDocuments(argument: BsonValue, context: StageContext): St
     fields: noFields,
     isBound: true,
     *run() {
-      const documents = yield* pausing(evaluate, new Map());
+      const documents = yield* computeWithPauses(evaluate, new Map());
       if (!isArray(documents)) {
         throw mqlError(5858203, `an array is expected, but $documents has: ${typeName(documents)}`);
       }
@@ -25,7 +25,7 @@ export function compileDocuments(argument: BsonValue, context: StageContext): St
           throw mqlError(40228, `${text} type '${typeName(document)}' in $documents`);
         }
         yield document;
-        if (isTurnAfter(document)) yield undefined;
+        if (shouldPauseAfter(document)) yield undefined;
       }
     },
   };

@@ -5,18 +5,18 @@
 import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
-import { bytesIfSmall, encodeInSteps } from "../../large-values.ts";
+import { encodeIfSmall, encodeInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
-import type { Steps, Working } from "../../steps.ts";
+import type { Steps, Pausable } from "../../steps.ts";
 import { checkFieldName } from "../field-path.ts";
-import { bytesOfDocument, holding } from "../held-bytes.ts";
-import type { HeldBytes } from "../held-bytes.ts";
+import { estimateDocumentMemory, withMemoryTracker } from "../held-bytes.ts";
+import type { StageMemoryTracker } from "../held-bytes.ts";
 import { InnerPipeline } from "../inner-pipeline.ts";
 import type { PipelineSources } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { isTurnAfter, joinFields } from "../stage.ts";
+import { shouldPauseAfter, unionOfFields } from "../stage.ts";
 
 interface Facet {
   readonly name: string;
@@ -54,10 +54,10 @@ export function compileFacet(argument: BsonValue, context: StageContext): Stage 
     return { name, pipeline };
   });
   return {
-    fields: joinFields(reads),
+    fields: unionOfFields(reads),
     isBound: true,
     run: (documents, sources) => {
-      return holding("$facet", context, (held) => {
+      return withMemoryTracker("$facet", context, (held) => {
         const runs = facets.map(({ pipeline }) => new FacetRun(pipeline, sources, held));
         return facetted(documents, facets, runs);
       });
@@ -83,7 +83,7 @@ function* facetted(
         continue;
       }
       batch.push(document);
-      batchBytes += bytesOfDocument(document);
+      batchBytes += estimateDocumentMemory(document);
       if (batch.length < BATCH_DOCUMENTS && batchBytes < BATCH_BYTES) continue;
       for (const run of runs) yield* run.add(batch);
       if (runs.every(({ isDone }) => isDone)) break;
@@ -96,7 +96,7 @@ function* facetted(
       for (const [place, bytes] of (yield* (runs[at] as FacetRun).finish(batch)).entries()) {
         const raw = { bytes, type: bsonTypes.document, at: 0, end: bytes.length };
         writer.rawField(String(place), raw);
-        if (isTurnAfter(bytes)) yield undefined;
+        if (shouldPauseAfter(bytes)) yield undefined;
       }
       writer.end();
     }
@@ -112,14 +112,14 @@ function* facetted(
  */
 class FacetRun {
   readonly #steps: Iterator<MqlDocument | undefined>;
-  readonly #held: HeldBytes;
+  readonly #held: StageMemoryTracker;
   readonly #results: Buffer[] = [];
   #waiting: readonly MqlDocument[] = [];
   #next = 0;
   #isEnded = false;
   #isDone = false;
 
-  constructor(pipeline: InnerPipeline, sources: PipelineSources, held: HeldBytes) {
+  constructor(pipeline: InnerPipeline, sources: PipelineSources, held: StageMemoryTracker) {
     this.#held = held;
     this.#steps = pipeline.runOn(this.#input(), sources)[Symbol.iterator]();
   }
@@ -138,7 +138,7 @@ class FacetRun {
     for (;;) {
       while (this.#next < this.#waiting.length) {
         const document = this.#waiting[this.#next++] as MqlDocument;
-        if (isTurnAfter(document)) yield undefined;
+        if (shouldPauseAfter(document)) yield undefined;
         yield document;
       }
       if (this.#isEnded) return;
@@ -146,13 +146,13 @@ class FacetRun {
     }
   }
 
-  *add(documents: readonly MqlDocument[]): Working<void> {
+  *add(documents: readonly MqlDocument[]): Pausable<void> {
     this.#waiting = documents;
     this.#next = 0;
     yield* this.#run(() => this.#next === documents.length);
   }
 
-  *finish(documents: readonly MqlDocument[]): Working<readonly Buffer[]> {
+  *finish(documents: readonly MqlDocument[]): Pausable<readonly Buffer[]> {
     this.#waiting = documents;
     this.#next = 0;
     this.#isEnded = true;
@@ -161,14 +161,14 @@ class FacetRun {
   }
 
   /** Collects results and forwards pauses until the pipeline ends or `isEnough` returns true. */
-  *#run(isEnough: () => boolean): Working<void> {
+  *#run(isEnough: () => boolean): Pausable<void> {
     while (!this.#isDone && !isEnough()) {
       const { done, value } = this.#steps.next();
       if (done === true) this.#isDone = true;
       else if (value === undefined) yield undefined;
       else {
-        const bytes = bytesIfSmall(value) ?? (yield* encodeInSteps(value));
-        this.#held.add(bytesOfDocument(bytes));
+        const bytes = encodeIfSmall(value) ?? (yield* encodeInSteps(value));
+        this.#held.add(estimateDocumentMemory(bytes));
         this.#results.push(bytes);
       }
     }

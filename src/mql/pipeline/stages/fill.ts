@@ -7,7 +7,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { StageOptions } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { documentArgument, joinFields } from "../stage.ts";
+import { documentArgument, unionOfFields } from "../stage.ts";
 import { compileAddFields } from "./add-fields.ts";
 import { compileSetWindowFields } from "./set-window-fields.ts";
 
@@ -37,7 +37,7 @@ export function compileFill(argument: BsonValue, context: StageContext): Stage {
     ...(constant.size === 0 ? [] : [compileAddFields(constant, context)]),
   ];
   return {
-    fields: joinFields(stages.map(({ fields }) => fields)),
+    fields: unionOfFields(stages.map(({ fields }) => fields)),
     run: (documents, sources) => {
       return stages.reduce((all, stage) => stage.run(all, sources), documents);
     },

@@ -10,42 +10,42 @@ import { toBsonDouble, isArray, isDocument, isNumeric, typeName } from "../../..
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
-import { Encoded } from "../../filter/geo/geo-value.ts";
+import { EncodedGeoValue } from "../../filter/geo/geo-value.ts";
 import { parseNear } from "../../filter/geo/near-distance.ts";
-import { nearestOf, nearestPlace } from "../../filter/geo/nearest-place.ts";
-import type { NearestPlace } from "../../filter/geo/nearest-place.ts";
+import { findNearestLocation, nearestLocationFinder } from "../../filter/geo/nearest-place.ts";
+import type { NearestLocation } from "../../filter/geo/nearest-place.ts";
 import type { SearchIndexes } from "../../filter/search-indexes.ts";
 import {
-  interruptibleValues,
+  decodeInterruptibly,
   isLargeValue,
   readInSteps,
-  valuesInSteps,
+  decodeInSteps,
 } from "../../large-values.ts";
-import { bytesOf, hasValues } from "../../mql-document.ts";
+import { toEncoded, isDecoded } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { pausing } from "../../pauses.ts";
-import type { SharedMemory } from "../../query-context.ts";
+import { computeWithPauses } from "../../pauses.ts";
+import type { SharedMemoryBudget } from "../../query-context.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import type { SortOrder } from "../../sort-order.ts";
 import type { Steps } from "../../steps.ts";
-import { fieldPath, withValueAt } from "../field-path.ts";
+import { parseFieldPath, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import type { PipelineStart } from "../pipeline.ts";
-import { firstPlaces } from "../place-fields.ts";
-import { documentArgument, TURN_DOCUMENTS, variablesOf } from "../stage.ts";
+import { firstLocations } from "../place-fields.ts";
+import { documentArgument, DOCUMENTS_PER_SLICE, variablesOf } from "../stage.ts";
 import type { Stage, StageContext } from "../stage.ts";
 
 interface Near {
   /** The equivalent $near condition. */
   readonly conditions: BsonDocument;
-  readonly nearest: (document: MqlDocument) => NearestPlace | undefined;
+  readonly nearest: (document: MqlDocument) => NearestLocation | undefined;
   readonly multiplier: number;
   readonly key: string | undefined;
   readonly distanceField: FieldPath;
   /** The output field for the nearest location (the `includeLocs` option). */
   readonly placeField: FieldPath | undefined;
-  readonly memory: SharedMemory | undefined;
+  readonly memory: SharedMemoryBudget | undefined;
 }
 
 export function compileGeoNear(
@@ -147,14 +147,14 @@ function nearOf(options: BsonDocument, context: StageContext): Near {
     $minDistance: number("minDistance"),
     $maxDistance: number("maxDistance"),
   });
-  if (key !== undefined) fieldPath(key);
+  if (key !== undefined) parseFieldPath(key);
   return {
     conditions,
     nearest: nearestFinder(key, conditions),
     multiplier,
     key,
-    distanceField: fieldPath(distanceField),
-    placeField: placeField === undefined ? undefined : fieldPath(placeField),
+    distanceField: parseFieldPath(distanceField),
+    placeField: placeField === undefined ? undefined : parseFieldPath(placeField),
     memory: context.memory,
   };
 }
@@ -196,14 +196,14 @@ function onlyGeoField(indexes: SearchIndexes | undefined): string | undefined {
 function nearestFinder(key: string | undefined, conditions: BsonDocument): Near["nearest"] {
   const near = parseNear(conditions);
   if (key === undefined) {
-    return (document) => nearestOf(firstPlaces(interruptibleValues(document)), near);
+    return (document) => findNearestLocation(firstLocations(decodeInterruptibly(document)), near);
   }
-  const find = nearestPlace(key, near);
+  const find = nearestLocationFinder(key, near);
   // The function is called again after each pause, and must not encode the document each time.
   const encoded = new WeakMap<BsonDocument, Buffer>();
   return (document) => {
-    if (!hasValues(document)) return find(document);
-    return find(getOrCreate(encoded, document, () => bytesOf(document)));
+    if (!isDecoded(document)) return find(document);
+    return find(getOrCreate(encoded, document, () => toEncoded(document)));
   };
 }
 
@@ -213,17 +213,18 @@ function* withDistances(
   variables: Map<string, BsonValue>,
 ): Steps<MqlDocument> {
   for (const document of documents) {
-    const own = document && (yield* pausing(nearest, document));
+    const own = document && (yield* computeWithPauses(nearest, document));
     if (document === undefined || own === undefined) {
       yield undefined;
       continue;
     }
     const distance = toBsonDouble(own.distance * multiplier);
-    const place = own.place instanceof Encoded ? yield* readInSteps(own.place.raw) : own.place;
+    const place =
+      own.place instanceof EncodedGeoValue ? yield* readInSteps(own.place.raw) : own.place;
     // The document is decoded first, because adding a large location to BSON would encode it
     // without pausing.
     const isLarge = placeField !== undefined && isLargeValue(place);
-    const target = isLarge ? yield* valuesInSteps(document) : document;
+    const target = isLarge ? yield* decodeInSteps(document) : document;
     variables.set("meta.geoNearDistance", distance).set("meta.geoNearPoint", place);
     const result = withValueAt(target, distanceField, distance);
     yield placeField === undefined ? result : withValueAt(result, placeField, place);
@@ -237,13 +238,14 @@ function inOrder(documents: Steps<MqlDocument>, near: Near): Steps<MqlDocument> 
     keyOf: (document) => [near.nearest(document)?.distance],
     compare: ([a], [b]) => (a as number) - (b as number),
   };
-  return sortDocuments(withPlaces(documents, near), order, { memory: near.memory });
+  return sortDocuments(withLocations(documents, near), order, { memory: near.memory });
 }
 
-function* withPlaces(documents: Steps<MqlDocument>, { nearest }: Near): Steps<MqlDocument> {
+function* withLocations(documents: Steps<MqlDocument>, { nearest }: Near): Steps<MqlDocument> {
   let dropped = 0;
   for (const document of documents) {
-    if (document === undefined || (yield* pausing(nearest, document)) !== undefined) yield document;
-    else if (++dropped % TURN_DOCUMENTS === 0) yield undefined;
+    if (document === undefined || (yield* computeWithPauses(nearest, document)) !== undefined)
+      yield document;
+    else if (++dropped % DOCUMENTS_PER_SLICE === 0) yield undefined;
   }
 }

@@ -12,23 +12,23 @@ import { compileFilter } from "../../filter/compile-filter.ts";
 import type { Filter } from "../../filter/filter.ts";
 import type { FilterNode } from "../../filter/filter-node.ts";
 import { LargeMap } from "../../large-map.ts";
-import { fieldOf } from "../../mql-document.ts";
+import { topLevelValue } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { isTurnDue, pausing } from "../../pauses.ts";
-import type { Steps, Working } from "../../steps.ts";
-import { bytesOfValue } from "../../value-memory.ts";
+import { shouldPause, computeWithPauses } from "../../pauses.ts";
+import type { Steps, Pausable } from "../../steps.ts";
+import { measureValueMemory } from "../../value-memory.ts";
 import { checkCollection } from "../collection-argument.ts";
-import { fieldPath, withDocumentsAt, withValueAt } from "../field-path.ts";
+import { parseFieldPath, withDocumentsAt, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
-import { groupKey, keyIfSmall, keyInSteps } from "../group-key.ts";
-import { bytesOfDocument, HeldBytes } from "../held-bytes.ts";
-import { indexable } from "../indexable-filter.ts";
+import { groupKey, groupKeyIfSmall, groupKeyInSteps } from "../group-key.ts";
+import { estimateDocumentMemory, StageMemoryTracker } from "../held-bytes.ts";
+import { indexableFilter } from "../indexable-filter.ts";
 import { joinValuesInSteps } from "../join-values.ts";
 import type { CollectionName, PipelineSources } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { documentArgument, isTurnAfter, variablesOf } from "../stage.ts";
-import { matching } from "./match.ts";
+import { documentArgument, shouldPauseAfter, variablesOf } from "../stage.ts";
+import { filterDocuments } from "./match.ts";
 
 interface Graph {
   readonly from: CollectionName;
@@ -82,15 +82,15 @@ function graphOf(argument: BsonValue, context: StageContext): Graph {
     throw mqlError(40105, `${text} 'connectToField' to be specified.`);
   }
   checkCollection({ collection: from }, "$graphLookup");
-  fieldPath(connectTo);
+  parseFieldPath(connectTo);
   const depthField = texts.get("depthField");
   return {
     from: { collection: from },
-    as: fieldPath(as),
+    as: parseFieldPath(as),
     startWith,
-    connectFrom: fieldPath(connectFrom),
+    connectFrom: parseFieldPath(connectFrom),
     connectTo,
-    depthField: depthField === undefined ? undefined : fieldPath(depthField),
+    depthField: depthField === undefined ? undefined : parseFieldPath(depthField),
     maxDepth,
     restriction,
     context,
@@ -116,11 +116,11 @@ function* reached(
 ): Steps<MqlDocument> {
   const startOf = (each: MqlDocument) => graph.startWith.evaluate(each, variablesOf(graph.context));
   for (const document of documents) {
-    if (document === undefined || isTurnAfter(document)) yield undefined;
+    if (document === undefined || shouldPauseAfter(document)) yield undefined;
     if (document === undefined) continue;
-    const start = yield* pausing(startOf, document);
+    const start = yield* computeWithPauses(startOf, document);
     const values = isArray(start) ? start : start === undefined ? [] : [start];
-    const held = new HeldBytes("$graphLookup", graph.context.memory);
+    const held = new StageMemoryTracker("$graphLookup", graph.context.memory);
     try {
       const found = yield* new Search(graph, sources, held).from(values);
       yield withDocumentsAt(document, graph.as, found);
@@ -143,18 +143,18 @@ const ENTRY_BYTES = 64;
 class Search {
   readonly #graph: Graph;
   readonly #sources: PipelineSources;
-  readonly #held: HeldBytes;
+  readonly #held: StageMemoryTracker;
   readonly #found = new LargeMap<MqlDocument>();
   /** The values that were already queued, so that none is looked up twice. */
-  readonly #asked = new LargeMap<true>();
+  readonly #seenValues = new LargeMap<true>();
 
-  constructor(graph: Graph, sources: PipelineSources, held: HeldBytes) {
+  constructor(graph: Graph, sources: PipelineSources, held: StageMemoryTracker) {
     this.#held = held;
     this.#graph = graph;
     this.#sources = sources;
   }
 
-  *from(start: readonly BsonValue[]): Working<readonly MqlDocument[]> {
+  *from(start: readonly BsonValue[]): Pausable<readonly MqlDocument[]> {
     let frontier: BsonValue[] = [];
     yield* this.#addNew(start, frontier);
     for (let depth = 0; frontier.length > 0 && depth <= this.#graph.maxDepth; depth++) {
@@ -167,15 +167,15 @@ class Search {
     return this.#found.values();
   }
 
-  *#addNew(values: readonly BsonValue[], into: BsonValue[]): Working<void> {
+  *#addNew(values: readonly BsonValue[], into: BsonValue[]): Pausable<void> {
     for (const value of values) {
       countWork(VALUE_WORK);
-      if (isTurnDue()) yield undefined;
+      if (shouldPause()) yield undefined;
       const { collation } = this.#graph.context;
-      const key = keyIfSmall(value, collation) ?? (yield* keyInSteps(value, collation));
-      if (this.#asked.get(key) !== undefined) continue;
-      this.#asked.add(key, true);
-      this.#held.add(ENTRY_BYTES + key.length + bytesOfValue(value));
+      const key = groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation));
+      if (this.#seenValues.get(key) !== undefined) continue;
+      this.#seenValues.add(key, true);
+      this.#held.add(ENTRY_BYTES + key.length + measureValueMemory(value));
       into.push(value);
     }
   }
@@ -184,15 +184,15 @@ class Search {
    * Finds the documents that match `values`, and adds their unseen connectFromField values to
    * `next`.
    */
-  *#step(values: readonly BsonValue[], depth: number, next: BsonValue[]): Working<void> {
+  *#step(values: readonly BsonValue[], depth: number, next: BsonValue[]): Pausable<void> {
     const { from, connectFrom, depthField, restriction, context } = this.#graph;
     countWork(VALUE_WORK * values.length);
-    if (isTurnDue()) yield undefined;
+    if (shouldPause()) yield undefined;
     const all = this.#sources.find(from, this.#filter(values));
-    for (const document of restriction === undefined ? all : matching(all, restriction)) {
-      if (document === undefined || isTurnAfter(document)) yield undefined;
+    for (const document of restriction === undefined ? all : filterDocuments(all, restriction)) {
+      if (document === undefined || shouldPauseAfter(document)) yield undefined;
       if (document === undefined) continue;
-      const id = fieldOf(document, "_id");
+      const id = topLevelValue(document, "_id");
       if (id === undefined) {
         const text = `Documents in the '${from.collection}' namespace must contain an _id`;
         throw mqlError(40271, `${text} for de-duplication in $graphLookup`);
@@ -202,7 +202,7 @@ class Search {
       const result =
         depthField === undefined ? document : withValueAt(document, depthField, BigInt(depth));
       this.#found.add(key, result);
-      this.#held.add(ENTRY_BYTES + key.length + bytesOfDocument(result));
+      this.#held.add(ENTRY_BYTES + key.length + estimateDocumentMemory(result));
       yield* this.#addNew(yield* joinValuesInSteps(result, connectFrom), next);
     }
   }
@@ -215,7 +215,8 @@ class Search {
     const { connectTo: path, restriction, context } = this.#graph;
     const filters: FilterNode[] = [{ kind: "in", path, values, regexes: [] }];
     if (values.includes(null)) filters.push({ kind: "exists", path });
-    const served = restriction === undefined ? undefined : indexable(restriction.node, context);
+    const served =
+      restriction === undefined ? undefined : indexableFilter(restriction.node, context);
     if (served !== undefined) filters.push(served);
     return filters.length === 1 ? (filters[0] as FilterNode) : { kind: "and", filters };
   }

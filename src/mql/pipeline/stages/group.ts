@@ -4,10 +4,10 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
 import { mqlError } from "../../mql-error.ts";
-import { GroupFields, plainField } from "../group-fields.ts";
-import { grouped } from "../groups.ts";
+import { GroupFields, referencedTopLevelField } from "../group-fields.ts";
+import { groupDocuments } from "../groups.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { joinFields } from "../stage.ts";
+import { unionOfFields } from "../stage.ts";
 
 export function compileGroup(argument: BsonValue, context: StageContext): Stage {
   if (!isDocument(argument)) {
@@ -17,7 +17,11 @@ export function compileGroup(argument: BsonValue, context: StageContext): Stage 
   if (id === undefined) throw mqlError(15955, "a group specification must include an _id");
   checkId(id);
   const others = new Map([...argument].filter(([name]) => name !== "_id"));
-  return groupStage({ id: compileExpression(id, context), field: plainField(id) }, others, context);
+  return groupStage(
+    { id: compileExpression(id, context), field: referencedTopLevelField(id) },
+    others,
+    context,
+  );
 }
 
 /** The expression for the group key. `field` is set if the key is a plain top-level field. */
@@ -35,9 +39,9 @@ export function groupStage(
   const fields = new GroupFields(spec, context, keyField);
   const plan = { id, keyField, fields, context };
   return {
-    fields: joinFields([plan.id.fields, fields.reads]),
+    fields: unionOfFields([plan.id.fields, fields.reads]),
     isBound: true,
-    run: (documents) => grouped(documents, plan),
+    run: (documents) => groupDocuments(documents, plan),
   };
 }
 

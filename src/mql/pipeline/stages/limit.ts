@@ -7,16 +7,16 @@ import { mqlError } from "../../mql-error.ts";
 import { showField } from "../../show-value.ts";
 import type { Steps } from "../../steps.ts";
 import type { Stage } from "../stage.ts";
-import { noFields, TURN_DOCUMENTS } from "../stage.ts";
+import { noFields, DOCUMENTS_PER_SLICE } from "../stage.ts";
 
 export function compileLimit(argument: BsonValue): Stage {
   const count = limitArgument(argument);
-  return { fields: noFields, run: (documents) => limited(documents, count) };
+  return { fields: noFields, run: (documents) => limitDocuments(documents, count) };
 }
 
 export function compileSkip(argument: BsonValue): Stage {
   const count = skipArgument(argument);
-  return { fields: noFields, run: (documents) => skipped(documents, count) };
+  return { fields: noFields, run: (documents) => skipDocuments(documents, count) };
 }
 
 export function limitArgument(argument: BsonValue): number {
@@ -44,7 +44,7 @@ function countArgument(argument: BsonValue, stage: string, code: number): number
 /**
  * Yields the first `count` documents, and stops without requesting another document from the input.
  */
-export function* limited(documents: Steps<MqlDocument>, count: number): Steps<MqlDocument> {
+export function* limitDocuments(documents: Steps<MqlDocument>, count: number): Steps<MqlDocument> {
   let left = count;
   for (const document of documents) {
     yield document;
@@ -52,10 +52,10 @@ export function* limited(documents: Steps<MqlDocument>, count: number): Steps<Mq
   }
 }
 
-export function* skipped(documents: Steps<MqlDocument>, count: number): Steps<MqlDocument> {
+export function* skipDocuments(documents: Steps<MqlDocument>, count: number): Steps<MqlDocument> {
   let left = count;
   for (const document of documents) {
     if (document === undefined || left === 0) yield document;
-    else if (--left % TURN_DOCUMENTS === 0) yield undefined;
+    else if (--left % DOCUMENTS_PER_SLICE === 0) yield undefined;
   }
 }

@@ -4,21 +4,21 @@
  */
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { mentions } from "../../expression/mentions.ts";
-import { filterOf } from "../../filter/compile-filter.ts";
+import { mentionsVariable } from "../../expression/mentions.ts";
+import { compileFilterNode } from "../../filter/compile-filter.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
 import { checkCollection } from "../collection-argument.ts";
-import { fieldPath } from "../field-path.ts";
+import { parseFieldPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import type { JoinRule } from "../foreign-join.ts";
 import { InnerPipeline } from "../inner-pipeline.ts";
 import { LetVariables } from "../let-variables.ts";
 import { runLookup } from "../run-lookup.ts";
-import type { Lookup } from "../run-lookup.ts";
+import type { LookupPlan } from "../run-lookup.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { joinFields } from "../stage.ts";
-import { matching } from "./match.ts";
+import { unionOfFields } from "../stage.ts";
+import { filterDocuments } from "./match.ts";
 
 interface LookupArguments {
   readonly from?: string;
@@ -38,7 +38,7 @@ export function compileLookup(argument: BsonValue, context: StageContext): Stage
   const localFields = join === undefined ? undefined : new Set(join.local.slice(0, 1));
   return {
     fields:
-      localFields === undefined ? variables.fields : joinFields([localFields, variables.fields]),
+      localFields === undefined ? variables.fields : unionOfFields([localFields, variables.fields]),
     passes: (field) => field !== lookup.as[0],
     run: (documents, sources) => runLookup(documents, lookup, sources),
   };
@@ -48,11 +48,11 @@ function lookupOf(
   { from, as, localField, foreignField, pipeline, let: spec }: LookupArguments,
   context: StageContext,
   variables: LetVariables,
-): Lookup {
+): LookupPlan {
   const join: JoinRule | undefined =
     localField === undefined || foreignField === undefined
       ? undefined
-      : { local: fieldPath(localField), foreign: fieldPath(foreignField), context };
+      : { local: parseFieldPath(localField), foreign: parseFieldPath(foreignField), context };
   const compile = (stages: BsonArray) => {
     const inner = context.compileInner(stages, "$lookup", variables.context);
     return new InnerPipeline(inner, variables.context);
@@ -69,10 +69,10 @@ function lookupOf(
     from: from === undefined ? undefined : { collection: from },
     pipeline:
       pipeline === undefined ? undefined : compile(hasSource ? pipeline.slice(1) : pipeline),
-    isFixed: pipeline !== undefined && !mentions(pipeline, [...(spec?.keys() ?? [])]),
+    isFixed: pipeline !== undefined && !mentionsVariable(pipeline, [...(spec?.keys() ?? [])]),
     find(filter, sources) {
       if (source === undefined) return sources.find({ collection: from ?? "" }, filter);
-      return matching(source.runAlone(sources), filterOf(filter, context));
+      return filterDocuments(source.runAlone(sources), compileFilterNode(filter, context));
     },
   };
 }
@@ -151,7 +151,7 @@ function checked({ texts, pipeline, spec }: Given): LookupArguments {
     throw failed(text);
   }
   return {
-    as: fieldPath(as),
+    as: parseFieldPath(as),
     ...(from === undefined ? {} : { from }),
     ...(hasFields ? { localField, foreignField } : {}),
     ...(pipeline === undefined ? {} : { pipeline }),

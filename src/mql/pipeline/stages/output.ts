@@ -1,9 +1,9 @@
 /** Validates $out and $merge. The engine performs the actual writes. */
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { invalidChoice, mqlError } from "../../mql-error.ts";
-import { checkCollection, namespaceDocument } from "../collection-argument.ts";
-import { fieldPath } from "../field-path.ts";
+import { invalidChoiceError, mqlError } from "../../mql-error.ts";
+import { checkCollection, parseNamespaceDocument } from "../collection-argument.ts";
+import { parseFieldPath } from "../field-path.ts";
 import { LetVariables } from "../let-variables.ts";
 import type { CollectionName, PipelineEnd } from "../pipeline.ts";
 import type { StageContext } from "../stage.ts";
@@ -23,7 +23,7 @@ function outTarget(argument: BsonValue): CollectionName {
   if (argument.has("timeseries")) {
     throw mqlError("CommandNotSupported", "$out cannot create time series collections");
   }
-  const { database, collection } = namespaceDocument(argument, "$out");
+  const { database, collection } = parseNamespaceDocument(argument, "$out");
   if (database !== undefined && collection !== undefined) return { database, collection };
   const missing = database === undefined ? "db" : "coll";
   throw mqlError(40414, `BSON field '$out.${missing}' is missing but a required field`);
@@ -99,7 +99,7 @@ function mergeTarget(into: BsonValue | undefined): CollectionName {
     const text = "$merge 'into' field  must be either a string or an object, but found";
     throw mqlError(51178, `${text} ${typeName(into)}`);
   }
-  const { database, collection = "" } = namespaceDocument(into, "into");
+  const { database, collection = "" } = parseNamespaceDocument(into, "into");
   if (collection !== "") return { database, collection };
   const text = "$merge 'into' field must specify a 'coll' that is not empty, null or undefined";
   throw mqlError(5786801, text);
@@ -115,7 +115,7 @@ function matchedMode(value: BsonValue): string | BsonArray {
     throw mqlError(51191, `${text} ${typeName(value)}`);
   }
   if (whenMatchedModes.includes(value)) return value;
-  throw invalidChoice("whenMatched", value);
+  throw invalidChoiceError("whenMatched", value);
 }
 
 const updateStages = new Set([
@@ -138,7 +138,7 @@ function checkUpdate(stages: BsonArray): void {
 
 function notMatchedMode(value: BsonValue): string {
   if (typeof value === "string" && whenNotMatchedModes.includes(value)) return value;
-  if (typeof value === "string") throw invalidChoice("whenNotMatched", value);
+  if (typeof value === "string") throw invalidChoiceError("whenNotMatched", value);
   const text = `BSON field '$merge.whenNotMatched' is the wrong type '${typeName(value)}'`;
   throw mqlError("TypeMismatch", `${text}, expected type 'string'`);
 }
@@ -158,7 +158,7 @@ function onFields(on: BsonValue): BsonArray {
       const text = `$merge 'on' array elements must be strings, but found ${typeName(field)}`;
       throw mqlError(51134, text);
     }
-    fieldPath(field);
+    parseFieldPath(field);
     if (fields.indexOf(field) < at) throw mqlError(31465, `Found a duplicate field '${field}'`);
   });
   return fields;

@@ -3,20 +3,27 @@ import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
-import { isTrue } from "../../filter/parse-conditions.ts";
+import { isTruthy } from "../../filter/parse-conditions.ts";
 import { mongoCodeOf, mqlError } from "../../mql-error.ts";
-import { fieldPath } from "../field-path.ts";
+import { parseFieldPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
-import { childOf, fieldsOfNode, newNode, projector } from "../projection-tree.ts";
+import {
+  getOrCreateChild,
+  fieldsOfNode,
+  newProjectionNode,
+  createProjector,
+} from "../projection-tree.ts";
 import type { ProjectionKind, ProjectionNode } from "../projection-tree.ts";
-import { eachDocument } from "../each-document.ts";
-import { inStage } from "../invalid-stage.ts";
+import { mapDocuments } from "../each-document.ts";
+import { withStageErrorPrefix } from "../invalid-stage.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { noFields, variablesOf } from "../stage.ts";
 
 export function compileProject(argument: BsonValue, context: StageContext): Stage {
   if (!isDocument(argument)) throw mqlError(15969, "$project specification must be an object");
-  const { kind, node } = inStage("$project", () => new ProjectParser(context).parse(argument));
+  const { kind, node } = withStageErrorPrefix("$project", () =>
+    new ProjectParser(context).parse(argument),
+  );
   return projectStage(kind, node, context);
 }
 
@@ -31,21 +38,23 @@ export function compileUnset(argument: BsonValue, context: StageContext): Stage 
       "$unset specification must be a string or an array with at least one field",
     );
   }
-  const node = newNode();
+  const node = newProjectionNode();
   for (const path of paths) {
     if (typeof path !== "string") {
       const text =
         "$unset specification must be a string or an array containing only string values";
       throw mqlError(31120, text);
     }
-    const { parent, name } = inStage("$unset", () => placeIn(node, fieldPath(path), path));
+    const { parent, name } = withStageErrorPrefix("$unset", () =>
+      positionInProjection(node, parseFieldPath(path), path),
+    );
     parent.listed.add(name);
   }
   return projectStage("exclusion", node, context);
 }
 
 function projectStage(kind: ProjectionKind, node: ProjectionNode, context: StageContext): Stage {
-  const project = projector(kind, node, variablesOf(context));
+  const project = createProjector(kind, node, variablesOf(context));
   const isBound = kind === "inclusion";
   return {
     fields: isBound ? fieldsOfNode(node) : noFields,
@@ -54,13 +63,13 @@ function projectStage(kind: ProjectionKind, node: ProjectionNode, context: Stage
       if (node.children.has(field) || node.computed.has(field)) return false;
       return node.listed.has(field) === isBound;
     },
-    run: (documents) => eachDocument(documents, project),
+    run: (documents) => mapDocuments(documents, project),
   };
 }
 
 class ProjectParser {
   readonly #context: StageContext;
-  readonly #root = newNode();
+  readonly #root = newProjectionNode();
   #kind: "inclusion" | "exclusion" | undefined;
   /**
    * The flag given for the top-level _id. Both values are allowed in inclusion and exclusion
@@ -96,15 +105,18 @@ class ProjectParser {
     }
     if (isDocument(value)) this.#document(parent, name, value);
     else if (typeof value === "boolean" || isNumeric(value)) {
-      this.#flag(parent, name, isTrue(value));
+      this.#flag(parent, name, isTruthy(value));
     } else {
       const text = `Cannot use an expression ${name} in an exclusion projection`;
-      this.#compute(placeIn(parent, fieldPath(name), name), value, { code: 31310, text });
+      this.#compute(positionInProjection(parent, parseFieldPath(name), name), value, {
+        code: 31310,
+        text,
+      });
     }
   }
 
   #flag(parent: ProjectionNode, name: string, isIncluded: boolean): void {
-    const place = placeIn(parent, fieldPath(name), name);
+    const place = positionInProjection(parent, parseFieldPath(name), name);
     place.parent.listed.add(place.name);
     if (parent === this.#root && name === "_id") {
       this.#id = isIncluded;
@@ -126,14 +138,21 @@ class ProjectParser {
     }
     if (value.size === 1 && first.startsWith("$")) {
       const text = "Cannot use expression other than $meta in exclusion projection";
-      this.#compute(placeIn(parent, fieldPath(name), name), value, { code: 31252, text });
+      this.#compute(positionInProjection(parent, parseFieldPath(name), name), value, {
+        code: 31252,
+        text,
+      });
       return;
     }
-    const node = childAt(parent, fieldPath(name), name);
+    const node = childAt(parent, parseFieldPath(name), name);
     for (const [inner, each] of value) this.#field(node, inner, each);
   }
 
-  #compute(place: Place, value: BsonValue, refusal: { code: number; text: string }): void {
+  #compute(
+    place: ProjectionPosition,
+    value: BsonValue,
+    refusal: { code: number; text: string },
+  ): void {
     if (this.#kind === "exclusion") throw mqlError(refusal.code, refusal.text);
     this.#kind = "inclusion";
     place.parent.order.push(place.name);
@@ -154,13 +173,17 @@ class ProjectParser {
 
 const INVALID_PIPELINE_OPERATOR = 168;
 
-export interface Place {
+export interface ProjectionPosition {
   readonly parent: ProjectionNode;
   readonly name: string;
 }
 
 /** Returns the position for a new path in the tree. Throws if it collides with an existing path. */
-export function placeIn(root: ProjectionNode, path: FieldPath, text: string): Place {
+export function positionInProjection(
+  root: ProjectionNode,
+  path: FieldPath,
+  text: string,
+): ProjectionPosition {
   const name = path.at(-1) as string;
   const parent = path.length === 1 ? root : childAt(root, path.slice(0, -1), text);
   if (parent.listed.has(name) || parent.computed.has(name) || parent.children.has(name)) {
@@ -180,7 +203,7 @@ function childAt(root: ProjectionNode, path: FieldPath, text: string): Projectio
         .join(".");
       throw mqlError(31249, `Path collision at ${text} remaining portion ${rest}`);
     }
-    node = childOf(node, name);
+    node = getOrCreateChild(node, name);
   });
   return node;
 }

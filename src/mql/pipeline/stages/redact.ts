@@ -5,13 +5,13 @@ import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
-import { changedElements, valuesInSteps } from "../../large-values.ts";
+import { mapElementsInterruptibly, decodeInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { pausing } from "../../pauses.ts";
+import { computeWithPauses } from "../../pauses.ts";
 import type { Steps } from "../../steps.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { isTurnAfter, variablesOf } from "../stage.ts";
+import { shouldPauseAfter, variablesOf } from "../stage.ts";
 
 /** The values of $$KEEP, $$PRUNE and $$DESCEND. */
 const decisions: ReadonlyMap<string, BsonValue> = new Map([
@@ -44,9 +44,9 @@ interface Redaction {
 function* redacted(documents: Steps<MqlDocument>, redaction: Redaction): Steps<MqlDocument> {
   const redact = (root: BsonDocument) => redactOne(root, redaction);
   for (const document of documents) {
-    if (document === undefined || isTurnAfter(document)) yield undefined;
+    if (document === undefined || shouldPauseAfter(document)) yield undefined;
     if (document === undefined) continue;
-    const result = yield* pausing(redact, yield* valuesInSteps(document));
+    const result = yield* computeWithPauses(redact, yield* decodeInSteps(document));
     if (result !== undefined) yield result;
   }
 }
@@ -85,5 +85,5 @@ function withRedacted(document: BsonDocument, redact: Redact): BsonDocument {
 function redactedValue(value: BsonValue, redact: Redact): BsonValue | undefined {
   if (isDocument(value)) return redact(value);
   if (!isArray(value)) return value;
-  return changedElements(value, (each) => redactedValue(each, redact));
+  return mapElementsInterruptibly(value, (each) => redactedValue(each, redact));
 }

@@ -5,10 +5,10 @@
 import { isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
-import { valuesOf } from "../../mql-document.ts";
+import { toDecoded } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
-import { eachDocument } from "../each-document.ts";
+import { mapDocuments } from "../each-document.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { variablesOf } from "../stage.ts";
 
@@ -42,14 +42,14 @@ function replaceStage(value: BsonValue, context: StageContext, what: string): St
     fields: expression.fields,
     isBound: true,
     run: (documents) =>
-      eachDocument(documents, (document) => {
+      mapDocuments(documents, (document) => {
         const result = expression.evaluate(document, variables);
         if (isDocument(result)) return result;
         throw mqlError(
           40228,
           `${what} must evaluate to an object, but resulting value was: ${showValue(result)}. ` +
             `Type of resulting value: '${typeName(result)}'. ` +
-            `Input document: ${showValue(valuesOf(document))}`,
+            `Input document: ${showValue(toDecoded(document))}`,
         );
       }),
   };

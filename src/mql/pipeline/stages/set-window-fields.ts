@@ -10,22 +10,22 @@ import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { SortOrder } from "../../sort-order.ts";
 import { ExternalSort } from "../../spill/external-sort.ts";
-import type { Entry } from "../../spill/external-sort.ts";
-import { byteOrder, valueOrder } from "../../spill/key-order.ts";
+import type { SortEntry } from "../../spill/external-sort.ts";
+import { byteKeyOrder, valueKeyOrder } from "../../spill/key-order.ts";
 import type { KeyOrder } from "../../spill/key-order.ts";
 import type { Steps } from "../../steps.ts";
-import { eachDocument } from "../each-document.ts";
-import { interruptibleKey } from "../group-key.ts";
-import { fieldPath } from "../field-path.ts";
-import { topOf } from "../filter-fields.ts";
-import { newNode, projector } from "../projection-tree.ts";
+import { mapDocuments } from "../each-document.ts";
+import { interruptibleGroupKey } from "../group-key.ts";
+import { parseFieldPath } from "../field-path.ts";
+import { topLevelName } from "../filter-fields.ts";
+import { newProjectionNode, createProjector } from "../projection-tree.ts";
 import { StageOptions } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { documentArgument, joinFields, variablesOf } from "../stage.ts";
-import { windowOutput } from "../window-output.ts";
+import { documentArgument, unionOfFields, variablesOf } from "../stage.ts";
+import { compileWindowOutput } from "../window-output.ts";
 import { WindowPartition } from "../window-partition.ts";
 import type { WindowPlan } from "../window-partition.ts";
-import { placeOfAddition } from "./add-fields.ts";
+import { positionOfAddedField } from "./add-fields.ts";
 
 interface WindowStage extends WindowPlan {
   readonly partitionBy: Expression | undefined;
@@ -45,14 +45,14 @@ export function compileSetWindowFields(argument: BsonValue, context: StageContex
     partitionBy: partitionBy === undefined ? undefined : compileExpression(partitionBy, context),
     order,
     sortValue: first === undefined ? undefined : compileExpression(`$${first.path}`, context),
-    outputs: [...output].map(([name, each]) => windowOutput(name, each, place)),
+    outputs: [...output].map(([name, each]) => compileWindowOutput(name, each, place)),
     withValues: additionOf(output),
     context,
   };
-  const sorted = new Set(place.sortBy.map(({ path }) => topOf(path)));
+  const sorted = new Set(place.sortBy.map(({ path }) => topLevelName(path)));
   const reads = stage.outputs.flatMap(({ inputs }) => inputs.map(({ fields }) => fields));
   return {
-    fields: joinFields([stage.partitionBy?.fields ?? new Set(), sorted, ...reads]),
+    fields: unionOfFields([stage.partitionBy?.fields ?? new Set(), sorted, ...reads]),
     run: (documents) => {
       const keys = byteKeys(stage);
       return keys === undefined
@@ -64,10 +64,10 @@ export function compileSetWindowFields(argument: BsonValue, context: StageContex
 
 function additionOf(output: BsonDocument): WindowStage["withValues"] {
   let current: readonly BsonValue[] = [];
-  const root = newNode();
+  const root = newProjectionNode();
   [...output.keys()].forEach((name, at) => {
-    const path = fieldPath(name);
-    const place = placeOfAddition(root, path);
+    const path = parseFieldPath(name);
+    const place = positionOfAddedField(root, path);
     if (place === undefined) {
       const text = "$setWindowFields 'output' specification contains two conflicting paths";
       throw mqlError(6307900, text);
@@ -79,7 +79,7 @@ function additionOf(output: BsonDocument): WindowStage["withValues"] {
       evaluate: () => current[at],
     });
   });
-  const project = projector("addition", root, new Map());
+  const project = createProjector("addition", root, new Map());
   return (document, values) => {
     current = values;
     return project(document);
@@ -103,9 +103,9 @@ const LENGTH_BYTES = 4;
 function byteKeys({ order, context }: WindowStage): Keys<string> | undefined {
   if (context.collation !== undefined || (order && !order.bytesOf)) return undefined;
   return {
-    order: byteOrder,
+    order: byteKeyOrder,
     keyOf(partition, document) {
-      const start = interruptibleKey(partition);
+      const start = interruptibleGroupKey(partition);
       return start + (order?.bytesOf?.(order.keyOf(document)) ?? "") + keyU32(start.length);
     },
     isSamePartition: (a, b) => b.startsWith(a.slice(0, readKeyU32(a, a.length - LENGTH_BYTES))),
@@ -115,7 +115,7 @@ function byteKeys({ order, context }: WindowStage): Keys<string> | undefined {
 function valueKeys({ order, context }: WindowStage): Keys<readonly [BsonValue, BsonArray]> {
   const compareText = context.collation?.compareText;
   return {
-    order: valueOrder((a, b) => {
+    order: valueKeyOrder((a, b) => {
       return compareValues(a[0], b[0], compareText) || (order?.compare(a[1], b[1]) ?? 0);
     }),
     keyOf: (partition, document) => [partition, (order?.keyOf(document) ?? []) as BsonArray],
@@ -129,12 +129,12 @@ function* withWindows<K>(
   keys: Keys<K>,
 ): Steps<MqlDocument> {
   const sort = new ExternalSort("$setWindowFields", keys.order, stage.context.memory);
-  const entryOf = (document: MqlDocument): Entry<K> => {
+  const entryOf = (document: MqlDocument): SortEntry<K> => {
     return { key: keys.keyOf(partitionOf(document, stage), document), document };
   };
   let partition: WindowPartition | undefined;
   try {
-    for (const entry of eachDocument(documents, entryOf)) {
+    for (const entry of mapDocuments(documents, entryOf)) {
       if (entry === undefined) yield undefined;
       else if (sort.add(entry.key, entry.document)) yield* sort.flush();
     }

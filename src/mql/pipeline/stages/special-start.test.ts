@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedJson } from "../../../bson/extended-json.ts";
 import { mongoCodeOf } from "../../mql-error.ts";
-import { compileSpecialStart, specialStages } from "./special-start.ts";
+import { compileEngineSource, engineSourceStages } from "./special-start.ts";
 
-test("compileSpecialStart() passes checked arguments on to the engine", () => {
-  for (const stage of specialStages) {
+test("compileEngineSource() passes checked arguments on to the engine", () => {
+  for (const stage of engineSourceStages) {
     const argument = parseExtendedJson("{}");
-    assert.deepEqual(compileSpecialStart(stage, argument), { kind: "special", stage, argument });
+    assert.deepEqual(compileEngineSource(stage, argument), { kind: "special", stage, argument });
   }
   const cases = [
     ["$collStats", `1`, 5447000],
@@ -17,7 +17,7 @@ test("compileSpecialStart() passes checked arguments on to the engine", () => {
     ["$currentOp", `1`, 9],
   ] as const;
   for (const [stage, argument, code] of cases) {
-    const compile = () => compileSpecialStart(stage, parseExtendedJson(argument));
+    const compile = () => compileEngineSource(stage, parseExtendedJson(argument));
     assert.throws(compile, (error) => mongoCodeOf(error) === code, `${stage}: ${argument}`);
   }
 });

@@ -59,9 +59,9 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ],
 ]);
 
-export const specialStages: readonly string[] = [...rules.keys()];
+export const engineSourceStages: readonly string[] = [...rules.keys()];
 
-export function compileSpecialStart(stage: string, argument: BsonValue): PipelineStart {
+export function compileEngineSource(stage: string, argument: BsonValue): PipelineStart {
   const { code, text, options } = rules.get(stage) as Rule;
   if (!isDocument(argument)) throw mqlError(code, `${text}, but found: ${typeName(argument)}`);
   for (const name of options === undefined ? [] : argument.keys()) {

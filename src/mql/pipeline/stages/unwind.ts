@@ -3,15 +3,15 @@ import { countWork } from "../../../base/work-meter.ts";
 import { ElementCursor } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { LARGE_BYTES, valuesInSteps } from "../../large-values.ts";
-import { hasValues } from "../../mql-document.ts";
+import { LARGE_VALUE_BYTES, decodeInSteps } from "../../large-values.ts";
+import { isDecoded } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { Steps } from "../../steps.ts";
-import { elementAtPath, fieldPath, valueAtPath, withValueAt } from "../field-path.ts";
+import { elementAtPath, parseFieldPath, valueAtPath, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import type { Stage } from "../stage.ts";
-import { isTurnAfter } from "../stage.ts";
+import { shouldPauseAfter } from "../stage.ts";
 
 interface Unwinding {
   readonly path: FieldPath;
@@ -50,7 +50,7 @@ function unwindPath(path: string): Pick<Unwinding, "path" | "indexPath"> {
   if (!path.startsWith("$")) {
     throw mqlError(28818, `path option to $unwind stage should be prefixed with a '$': ${path}`);
   }
-  return { path: fieldPath(path.slice(1)), indexPath: undefined };
+  return { path: parseFieldPath(path.slice(1)), indexPath: undefined };
 }
 
 function unwindOptions(argument: BsonDocument) {
@@ -74,7 +74,7 @@ function unwindOptions(argument: BsonDocument) {
         const text = "includeArrayIndex option to $unwind stage should not be prefixed with a '$'";
         throw mqlError(28822, `${text}: ${value}`);
       }
-      indexPath = fieldPath(value);
+      indexPath = parseFieldPath(value);
     } else throw mqlError(28811, `unrecognized option to $unwind stage: ${name}`);
   }
   return { path, indexPath, keepsEmpty };
@@ -86,15 +86,15 @@ function expected(code: number, what: string, value: BsonValue) {
 
 function* unwound(documents: Steps<MqlDocument>, unwinding: Unwinding): Steps<MqlDocument> {
   for (const given of documents) {
-    if (given === undefined || isTurnAfter(given)) yield undefined;
+    if (given === undefined || shouldPauseAfter(given)) yield undefined;
     if (given === undefined) continue;
     // A large document is decoded once. Otherwise each result would have to copy all its bytes or
     // scan the whole array.
-    const isLarge = !hasValues(given) && given.length > LARGE_BYTES && !isPlain(unwinding);
-    for (const each of unwoundOne(isLarge ? yield* valuesInSteps(given) : given, unwinding)) {
+    const isLarge = !isDecoded(given) && given.length > LARGE_VALUE_BYTES && !isPlain(unwinding);
+    for (const each of unwoundOne(isLarge ? yield* decodeInSteps(given) : given, unwinding)) {
       yield each;
-      if (hasValues(each)) countWork(2 * each.size);
-      if (isTurnAfter(each)) yield undefined;
+      if (isDecoded(each)) countWork(2 * each.size);
+      if (shouldPauseAfter(each)) yield undefined;
     }
   }
 }
@@ -105,7 +105,7 @@ function isPlain({ path, indexPath }: Unwinding): boolean {
 
 function unwoundOne(document: MqlDocument, unwinding: Unwinding): Iterable<MqlDocument> {
   const { path, indexPath, keepsEmpty } = unwinding;
-  if (!hasValues(document) && isPlain(unwinding)) {
+  if (!isDecoded(document) && isPlain(unwinding)) {
     const found = elementAtPath(document, path);
     if (found?.type === bsonTypes.array && hasElements(found)) {
       return unwoundBytes(document, found);

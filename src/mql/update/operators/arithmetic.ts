@@ -15,7 +15,7 @@ import { encodeValue } from "../../../bson/write.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showField, showValue } from "../../show-value.ts";
 import { areIdentical } from "../modifier.ts";
-import type { ParseModifier, Place } from "../modifier.ts";
+import type { ParseModifier, FieldLocation } from "../modifier.ts";
 
 interface Calculation {
   readonly operator: "$inc" | "$mul";
@@ -63,7 +63,7 @@ export const parseMul = parseCalculation({
   calculate: multiplyExactly,
 });
 
-function notNumeric(operator: string, value: BsonValue, { name, id }: Place): Error {
+function notNumeric(operator: string, value: BsonValue, { name, id }: FieldLocation): Error {
   const message =
     `Cannot apply ${operator} to a value of non-numeric type. {${id}} has the field '${name}' ` +
     `of non-numeric type ${typeName(value)}`;

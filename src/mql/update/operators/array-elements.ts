@@ -13,14 +13,14 @@ import {
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeValue, buildBsonDocument } from "../../../bson/write.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
-import { inTest } from "../../filter/in-test.ts";
+import { membershipTest } from "../../filter/in-test.ts";
 import { mqlError } from "../../mql-error.ts";
 import { groupKey } from "../../pipeline/group-key.ts";
 import type { QueryContext } from "../../query-context.ts";
 import { showField, showValue } from "../../show-value.ts";
 import { elementsOf } from "../../values-at.ts";
-import { isWhole, wholeNumber } from "../../whole-number.ts";
-import { arrayOf } from "../modifier.ts";
+import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
+import { encodeRawArray } from "../modifier.ts";
 import type { Modifier, ParseModifier } from "../modifier.ts";
 
 export const parseAddToSet: ParseModifier = (argument, _field, { collation }) => {
@@ -30,7 +30,7 @@ export const parseAddToSet: ParseModifier = (argument, _field, { collation }) =>
     const key = groupKey(value, collation);
     if (!values.has(key)) values.set(key, encodeValue(value));
   }
-  const isWanted = inTest(wanted, collation);
+  const isWanted = membershipTest(wanted, collation);
   return {
     change: (value, { name }) => {
       if (value.type !== bsonTypes.array) {
@@ -48,7 +48,7 @@ export const parseAddToSet: ParseModifier = (argument, _field, { collation }) =>
       if (missing.size === 0) return undefined;
       return { appended: [...missing.values()], isToldWhole: false };
     },
-    create: () => arrayOf([...values.values()]),
+    create: () => encodeRawArray([...values.values()]),
   };
 };
 
@@ -78,7 +78,7 @@ export const parsePop: ParseModifier = (argument, field) => {
       }
       const elements = elementsOf(value);
       if (elements.length === 0) return undefined;
-      return arrayOf(isFirst ? elements.slice(1) : elements.slice(0, -1));
+      return encodeRawArray(isFirst ? elements.slice(1) : elements.slice(0, -1));
     },
   };
 };
@@ -86,8 +86,8 @@ export const parsePop: ParseModifier = (argument, field) => {
 function parsePopEnd(argument: BsonValue, field: string): number {
   const shown = showField(field, argument);
   if (!isNumeric(argument)) throw mqlError("FailedToParse", `Expected a number in: ${shown}`);
-  if (!isWhole(argument)) throw mqlError("FailedToParse", `Expected an integer: ${shown}`);
-  const end = wholeNumber(argument);
+  if (!isWholeNumber(argument)) throw mqlError("FailedToParse", `Expected an integer: ${shown}`);
+  const end = truncateToInt64(argument);
   if (end === undefined) {
     throw mqlError("FailedToParse", `Cannot represent as a 64-bit integer: ${shown}`);
   }
@@ -106,7 +106,7 @@ function removing(test: ElementTest): Modifier {
       }
       const before = elementsOf(value);
       const after = before.filter((element) => !test(element));
-      return after.length === before.length ? undefined : arrayOf(after);
+      return after.length === before.length ? undefined : encodeRawArray(after);
     },
   };
 }
@@ -116,7 +116,7 @@ export const parsePullAll: ParseModifier = (argument, _field, { collation }) => 
     const message = `$pullAll requires an array argument but was given a ${typeName(argument)}`;
     throw mqlError("BadValue", message);
   }
-  const test = inTest(argument, collation);
+  const test = membershipTest(argument, collation);
   return removing(({ bytes, type, at }) => test(bytes, type, at));
 };
 
@@ -127,7 +127,7 @@ export const parsePullAll: ParseModifier = (argument, _field, { collation }) => 
 export const parsePull: ParseModifier = (argument, _field, context) => {
   if (argument instanceof BsonRegex) return removing(valueTest(argument, context));
   if (!isDocument(argument)) {
-    const test = inTest([argument], context.collation);
+    const test = membershipTest([argument], context.collation);
     return removing(({ bytes, type, at }) => test(bytes, type, at));
   }
   const [first = ""] = argument.keys();

@@ -3,18 +3,18 @@ import type { ParseModifier } from "../modifier.ts";
 import { parseBit, parseInc, parseMul } from "./arithmetic.ts";
 import { parseAddToSet, parsePop, parsePull, parsePullAll } from "./array-elements.ts";
 import { parsePush } from "./push.ts";
-import { parseCurrentDate, parseExtreme, parseSet, parseSetOnInsert, parseUnset } from "./set.ts";
+import { parseCurrentDate, minOrMaxParser, parseSet, parseSetOnInsert, parseUnset } from "./set.ts";
 
 /**
  * All update operators except $rename, which is handled separately because it involves two fields.
  */
-export const operators: ReadonlyMap<string, ParseModifier> = new Map([
+export const updateOperators: ReadonlyMap<string, ParseModifier> = new Map([
   ["$addToSet", parseAddToSet],
   ["$bit", parseBit],
   ["$currentDate", parseCurrentDate],
   ["$inc", parseInc],
-  ["$max", parseExtreme(1)],
-  ["$min", parseExtreme(-1)],
+  ["$max", minOrMaxParser(1)],
+  ["$min", minOrMaxParser(-1)],
   ["$mul", parseMul],
   ["$pop", parsePop],
   ["$pull", parsePull],

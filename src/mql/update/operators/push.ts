@@ -16,9 +16,9 @@ import { encodeValue } from "../../../bson/write.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { mqlError } from "../../mql-error.ts";
 import { elementsOf } from "../../values-at.ts";
-import { isWhole, wholeNumber } from "../../whole-number.ts";
-import { areIdentical, arrayOf } from "../modifier.ts";
-import type { Change, ParseModifier } from "../modifier.ts";
+import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
+import { areIdentical, encodeRawArray } from "../modifier.ts";
+import type { ValueChange, ParseModifier } from "../modifier.ts";
 
 interface Push {
   readonly values: readonly RawValue[];
@@ -44,11 +44,11 @@ export const parsePush: ParseModifier = (argument, _field, { collation }) => {
         `in document {${id}}`;
       throw mqlError("BadValue", message);
     },
-    create: () => arrayOf(pushed([], push)),
+    create: () => encodeRawArray(pushed([], push)),
   };
 };
 
-function pushInto(array: RawValue, push: Push): Change | undefined {
+function pushInto(array: RawValue, push: Push): ValueChange | undefined {
   const { values, position, sort, slice } = push;
   if (position === undefined && sort === undefined && slice === undefined) {
     const isEmpty = array.bytes[array.at + 4] === 0;
@@ -63,7 +63,7 @@ function pushInto(array: RawValue, push: Push): Change | undefined {
   if (isAppended && values.length > 0) {
     return { appended: values, isToldWhole: before.length === 0 };
   }
-  const changed = arrayOf(after);
+  const changed = encodeRawArray(after);
   return areIdentical(array, changed) ? undefined : changed;
 }
 
@@ -112,7 +112,7 @@ function parseInteger(
   refusal: (type: string) => string,
 ): number | undefined {
   if (value === undefined) return undefined;
-  const whole = isWhole(value) ? wholeNumber(value) : undefined;
+  const whole = isWholeNumber(value) ? truncateToInt64(value) : undefined;
   if (whole === undefined) throw mqlError("BadValue", refusal(typeName(value)));
   return Number(whole);
 }

@@ -11,17 +11,17 @@ import { areIdentical } from "../modifier.ts";
 import type { Modifier, ParseModifier } from "../modifier.ts";
 
 /** Returns a modifier that sets a field to `wanted`. */
-export function setTo(wanted: RawValue): Modifier {
+export function setModifier(wanted: RawValue): Modifier {
   return {
     change: (value) => (areIdentical(value, wanted) ? undefined : wanted),
     create: () => wanted,
   };
 }
 
-export const parseSet: ParseModifier = (argument) => setTo(encodeValue(argument));
+export const parseSet: ParseModifier = (argument) => setModifier(encodeValue(argument));
 
 export const parseSetOnInsert: ParseModifier = (argument) => {
-  return { ...setTo(encodeValue(argument)), isForInsert: true };
+  return { ...setModifier(encodeValue(argument)), isForInsert: true };
 };
 
 const unset: Modifier = { change: () => "removed", ignoresBlockedPath: true };
@@ -29,7 +29,7 @@ const unset: Modifier = { change: () => "removed", ignoresBlockedPath: true };
 export const parseUnset: ParseModifier = () => unset;
 
 /** Returns the parser for $min if `sign` is -1, or for $max if it is 1. */
-export function parseExtreme(sign: -1 | 1): ParseModifier {
+export function minOrMaxParser(sign: -1 | 1): ParseModifier {
   return (argument, _field, { collation }) => {
     const wanted = encodeValue(argument);
     return {

@@ -4,8 +4,8 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
 import { notSupportedOnViewError } from "../../../engine/documents/view-definition.ts";
-import { fieldOf } from "../../../mql/mql-document.ts";
-import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
+import { topLevelValue } from "../../../mql/mql-document.ts";
+import { invalidChoiceError, mqlError } from "../../../mql/mql-error.ts";
 import { timestampToMs } from "../cluster-time.ts";
 import type { CommandCall } from "../command.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
@@ -86,7 +86,7 @@ async function transformed(
 function checkTokens(documents: readonly Buffer[], events: readonly BsonDocument[]): void {
   const tokens = new Set(events.map((event) => tokenIn(event.get("_id"))));
   for (const document of documents) {
-    const id = fieldOf(document, "_id");
+    const id = topLevelValue(document, "_id");
     if (tokens.has(tokenIn(id))) continue;
     const text =
       "Encountered an event whose _id field, which contains the resume token, was modified by " +
@@ -157,5 +157,5 @@ function chosen<T extends string>(
   const text = fields.text(name) ?? modes[0];
   const mode = modes.find((each) => each === text);
   if (mode !== undefined) return mode;
-  throw invalidChoice(`$changeStream.${name}`, text);
+  throw invalidChoiceError(`$changeStream.${name}`, text);
 }

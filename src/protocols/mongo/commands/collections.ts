@@ -9,7 +9,7 @@ import type {
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
+import { invalidChoiceError, mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
 import { collectionOperation, databaseOperation } from "../access.ts";
 import { cappedOptions, changedCappedLimits } from "../capped.ts";
@@ -55,7 +55,7 @@ function optionsIn(args: FieldReader): BucketOptions {
 function oneOf<T extends string>(text: string, values: readonly T[], field: string): T {
   const found = values.find((each) => each === text);
   if (found !== undefined) return found;
-  throw invalidChoice(`create.${field}`, text);
+  throw invalidChoiceError(`create.${field}`, text);
 }
 
 /**

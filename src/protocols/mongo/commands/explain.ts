@@ -8,7 +8,7 @@ import type {
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
+import { invalidChoiceError, mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { aggregateRequest } from "../request/aggregate-request.ts";
@@ -60,7 +60,7 @@ function explain(call: CommandCall): MaybePromise<CommandReply> {
   const command = args.document(args.name) ?? args.missing(args.name);
   const verbosity = args.text("verbosity") ?? "allPlansExecution";
   if (!(verbosities as readonly string[]).includes(verbosity)) {
-    throw invalidChoice("explain.verbosity", verbosity);
+    throw invalidChoiceError("explain.verbosity", verbosity);
   }
   const query = queryOf(CommandArguments.within(command, args.database));
   return explainQuery(call, query, { command, verbosity });

@@ -7,7 +7,7 @@ import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
-import { isTrue } from "../../../mql/filter/parse-conditions.ts";
+import { isTruthy } from "../../../mql/filter/parse-conditions.ts";
 import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import type { Client } from "../../clients.ts";
 import { serverOperation } from "../access.ts";
@@ -95,8 +95,8 @@ function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDoc
 /** Runs currentOp, whose arguments are a filter on the operations. */
 async function currentOp(call: CommandCall): Promise<BsonDocument> {
   const given = new Map(call.args.own);
-  const withIdle = isTrue(given.get("$all"));
-  const withOtherUsers = !isTrue(given.get("$ownOps"));
+  const withIdle = isTruthy(given.get("$all"));
+  const withOtherUsers = !isTruthy(given.get("$ownOps"));
   for (const name of ["$all", "$ownOps", "$truncateOps"]) given.delete(name);
   const { matches } = compileFilter(given, { now: call.client.server.clock.now() });
   const all = await operationsInProgress(call, { withIdle, withOtherUsers });

@@ -5,7 +5,7 @@
  */
 import { documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { invalidChoice, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
+import { invalidChoiceError, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
 import type { CommandArguments } from "./arguments.ts";
 import { FieldReader, numberOf } from "./fields.ts";
 
@@ -25,7 +25,7 @@ export function checkConcerns(args: CommandArguments): void {
   if (args.has("readConcern")) {
     const level = args.document("readConcern")?.get("level");
     if (level !== undefined && !levels.has(level)) {
-      throw invalidChoice("readConcern.level", String(level));
+      throw invalidChoiceError("readConcern.level", String(level));
     }
   }
   if (!args.has("writeConcern")) return;

@@ -11,7 +11,7 @@ import { parseExtendedJson } from "../../../bson/extended-json.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { isCronosError } from "../../../base/errors.ts";
-import { floatsIn, vectorOfValue } from "../../../mql/vector-value.ts";
+import { decodeFloat32s, vectorOfValue } from "../../../mql/vector-value.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, keywordAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -106,7 +106,7 @@ function wholeIn(
 }
 
 function vectorIn(argument: Buffer): Float32Array {
-  const floats = argument[0] === BRACKET ? numbersIn(argument) : floatsIn(argument);
+  const floats = argument[0] === BRACKET ? numbersIn(argument) : decodeFloat32s(argument);
   if (floats !== undefined) return floats;
   throw new ReplyError("ERR Vector must be an array of numbers, or little-endian 32-bit floats");
 }
