@@ -17,9 +17,16 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { runCommand, ServerProcess } from "../test/support/server-process.ts";
 import { withDirectory } from "./support/cronosdb.ts";
-import { formatFigure } from "./support/figures.ts";
-import { dataKinds, fills, pointBodies, respLink, setKeys, writePoints } from "./support/fill.ts";
-import { formatMachine, machine } from "./support/machine.ts";
+import { formatMeasurement } from "./support/figures.ts";
+import {
+  dataKinds,
+  dataLoaders,
+  pointBodies,
+  respLink,
+  setKeys,
+  writePoints,
+} from "./support/fill.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
 import { cpuMs } from "./support/process-usage.ts";
 import { markdownTable } from "./support/results.ts";
 
@@ -37,7 +44,7 @@ export interface Rate {
   readonly processor: number;
 }
 
-export interface BackupFigures {
+export interface BackupMeasurements {
   readonly megabytes: number;
   readonly backup: Rate;
   readonly p99Ms: { readonly before: number; readonly meanwhile: number };
@@ -47,7 +54,7 @@ export interface BackupFigures {
   readonly ingest: Rate;
 }
 
-export async function benchBackup(scale: number): Promise<BackupFigures> {
+export async function benchBackup(scale: number): Promise<BackupMeasurements> {
   return withDirectory(async (directory) => {
     return { ...(await backupAndRestore(directory, scale)), ...(await imports(directory, scale)) };
   });
@@ -59,7 +66,7 @@ async function backupAndRestore(directory: string, scale: number) {
   const count = hundreds(EACH_KIND * scale);
   const large = hundreds(LARGE_KEYS * scale);
   const { time, p99Ms } = await serving(join(directory, "data"), async (server) => {
-    for (const kind of dataKinds) await fills[kind](server, count);
+    for (const kind of dataKinds) await dataLoaders[kind](server, count);
     await setKeys(server, { count: large, bytes: LARGE_KEY_BYTES });
     await sleep(REST_MS * scale);
     const before = await p99While(server, sleep(REST_MS * scale));
@@ -147,26 +154,26 @@ function hundreds(count: number): number {
   return Math.ceil(count / 100) * 100;
 }
 
-function print({ megabytes, p99Ms, ...rates }: BackupFigures): void {
+function print({ megabytes, p99Ms, ...rates }: BackupMeasurements): void {
   const row = (name: string, { wall, processor }: Rate, target: string): string[] => {
-    return [name, formatFigure(wall), formatFigure(processor), target];
+    return [name, formatMeasurement(wall), formatMeasurement(processor), target];
   };
   console.log(
     markdownTable([
       ["", "per second", "per second of processor time", "target"],
-      row(`backup of ${formatFigure(megabytes)} MB, MB`, rates.backup, "≥ 100"),
+      row(`backup of ${formatMeasurement(megabytes)} MB, MB`, rates.backup, "≥ 100"),
       row("restore, MB", rates.restore, "≥ 50"),
       row("import of line protocol, points", rates.import, "as over HTTP"),
       row("the same over HTTP, points", rates.ingest, ""),
     ]),
   );
-  const [before, meanwhile] = [p99Ms.before, p99Ms.meanwhile].map(formatFigure);
-  const ratio = formatFigure(p99Ms.meanwhile / p99Ms.before);
+  const [before, meanwhile] = [p99Ms.before, p99Ms.meanwhile].map(formatMeasurement);
+  const ratio = formatMeasurement(p99Ms.meanwhile / p99Ms.before);
   console.log(`\np99 of others: ${before} ms before, ${meanwhile} ms meanwhile: ${ratio} (< 2)`);
 }
 
 if (process.argv[1] === import.meta.filename) {
   const { values } = parseArgs({ options: { scale: { type: "string", default: "1" } } });
-  console.log(`${formatMachine(machine())}\n`);
+  console.log(`${formatMachine(describeMachine())}\n`);
   print(await benchBackup(Number(values.scale)));
 }

@@ -12,9 +12,9 @@ import type { EventInput, EventsApi } from "../src/engine/events/events-api.ts";
 import { openWithClock } from "../src/engine/open/open.ts";
 import { RealClock } from "../src/ports/real-clock.ts";
 import { withDirectory } from "./support/cronosdb.ts";
-import { formatFigure, median } from "./support/figures.ts";
-import type { Figures } from "./support/figures.ts";
-import { Stalls } from "./support/stalls.ts";
+import { formatMeasurement, median } from "./support/figures.ts";
+import type { Measurements } from "./support/figures.ts";
+import { StallMonitor } from "./support/stalls.ts";
 
 const topic = "reminders";
 const dayMs = 86_400_000;
@@ -26,8 +26,8 @@ const firstDue = Date.now() + 20 * dayMs;
 export interface ByIdResult {
   readonly events: number;
   /** The median latency of each operation, in ms. */
-  readonly young: Figures;
-  readonly old: Figures;
+  readonly young: Measurements;
+  readonly old: Measurements;
   readonly byTag: { readonly cancelled: number; readonly ms: number; readonly waitMs: number };
 }
 
@@ -70,7 +70,7 @@ export function benchById(count: number, calls = 200): Promise<ByIdResult> {
       // Retention renews the id index entries of old pending events and drops the expired entries.
       await db.events.runRetention();
       const old = await measure(db.events, { count, calls, round: 1 });
-      const stalls = new Stalls();
+      const stalls = new StallMonitor();
       const start = performance.now();
       const cancelled = await db.events.cancel({ topic, meta: { campaign: "autumn" } });
       const byTag = { cancelled, ms: performance.now() - start, waitMs: stalls.end().longest };
@@ -85,7 +85,7 @@ export function benchById(count: number, calls = 200): Promise<ByIdResult> {
 async function measure(
   events: EventsApi,
   { count, calls, round }: { readonly count: number; readonly calls: number; round: number },
-): Promise<Figures> {
+): Promise<Measurements> {
   const figures: Record<string, number> = {};
   const all = Object.entries(operations);
   for (const [index, [name, operation]] of all.entries()) {
@@ -117,17 +117,17 @@ function print(results: readonly ByIdResult[]): void {
   const line = (name: string, cells: readonly string[]): void => {
     console.log(name.padEnd(20) + cells.map((cell) => cell.padStart(18)).join(""));
   };
-  const sizes = results.map(({ events }) => formatFigure(events));
+  const sizes = results.map(({ events }) => formatMeasurement(events));
   line(
     "median ms",
     sizes.flatMap((size) => [`${size} young`, `${size} old`]),
   );
   for (const name of Object.keys(operations)) {
     const figures = results.flatMap(({ young, old }) => [young[name] ?? 0, old[name] ?? 0]);
-    line(name, figures.map(formatFigure));
+    line(name, figures.map(formatMeasurement));
   }
   for (const { events, byTag } of results) {
-    const [ms, waitMs] = [byTag.ms, byTag.waitMs].map(formatFigure);
+    const [ms, waitMs] = [byTag.ms, byTag.waitMs].map(formatMeasurement);
     console.log(`${byTag.cancelled} of ${events} by tag: ${ms} ms, longest wait ${waitMs} ms`);
   }
 }

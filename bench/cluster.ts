@@ -24,16 +24,25 @@ import type { RespConnection } from "../test/support/resp-connection.ts";
 import { ServerCluster } from "../test/support/server-cluster.ts";
 import { benchProcesses } from "./processes.ts";
 import { checkoutAt } from "./support/checkout.ts";
-import { loadFigures, runLoad, withServer } from "./support/cronosdb.ts";
-import type { LoadedServer } from "./support/cronosdb.ts";
+import { summarizeBenchResult, runLoad, withServer } from "./support/cronosdb.ts";
+import type { ServerUnderLoad } from "./support/cronosdb.ts";
 import { etcdPuts, withEtcd } from "./support/etcd.ts";
-import { formatFigure, median, medianFigures } from "./support/figures.ts";
-import type { Figures } from "./support/figures.ts";
-import { formatMachine, machine } from "./support/machine.ts";
+import { formatMeasurement, median, medianMeasurements } from "./support/figures.ts";
+import type { Measurements } from "./support/figures.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
 import { formatProcesses } from "./support/processes-table.ts";
-import { anyKey, anyValue, clients, runRedisBenchmark } from "./support/redis-benchmark.ts";
+import {
+  randomKeyTemplate,
+  sampleValue,
+  clientCount,
+  runRedisBenchmark,
+} from "./support/redis-benchmark.ts";
 import { markdownTable, recordResult } from "./support/results.ts";
-import { handOverFigures, SHARDS, withShardedCluster } from "./support/sharded-cluster.ts";
+import {
+  measureLeadershipTransfer,
+  SHARDS,
+  withShardedCluster,
+} from "./support/sharded-cluster.ts";
 
 const probeMs = 20;
 const durationMs = 10_000;
@@ -45,17 +54,17 @@ export interface ClusterBenchOptions {
 }
 
 /** The throughput in events and SETs per second, and the replication lag. */
-export interface ClusterFigures {
+export interface ClusterMeasurements {
   readonly events: number;
   readonly sets: number;
   readonly lagP99Ms?: number;
 }
 
 export interface ClusterBenchResult extends ClusterBenchOptions {
-  readonly single: ClusterFigures;
-  readonly cluster: ClusterFigures;
-  readonly sharded: ClusterFigures;
-  readonly handOver: Figures;
+  readonly single: ClusterMeasurements;
+  readonly cluster: ClusterMeasurements;
+  readonly sharded: ClusterMeasurements;
+  readonly handOver: Measurements;
   /** The puts per second of etcd, or undefined if it is not installed. */
   readonly etcdPuts: number | undefined;
 }
@@ -64,18 +73,18 @@ export async function benchCluster(options: ClusterBenchOptions): Promise<Cluste
   const program = findServer("nats-server");
   if (program === undefined) throw new Error(missingServer("nats-server"));
   const { runs, scale } = options;
-  const single: ClusterFigures[] = [];
-  const cluster: ClusterFigures[] = [];
-  const sharded: (readonly [ClusterFigures, Figures])[] = [];
+  const single: ClusterMeasurements[] = [];
+  const cluster: ClusterMeasurements[] = [];
+  const sharded: (readonly [ClusterMeasurements, Measurements])[] = [];
   const puts: number[] = [];
   for (let run = 0; run < runs; run++) {
     single.push(await withServer((server) => measure(server, scale)));
     cluster.push(await measureCluster(program, scale));
     const onShards = async (node: NodeProcess) => {
-      return [await measure(node, scale, SHARDS), await handOverFigures(node)] as const;
+      return [await measure(node, scale, SHARDS), await measureLeadershipTransfer(node)] as const;
     };
     sharded.push(await withShardedCluster(program, onShards));
-    const load = { clients, durationMs: durationMs * scale };
+    const load = { clients: clientCount, durationMs: durationMs * scale };
     const etcd = await withEtcd((call) => etcdPuts(call, load), 3);
     if (etcd?.["perSecond"] !== undefined) puts.push(etcd["perSecond"]);
   }
@@ -84,21 +93,29 @@ export async function benchCluster(options: ClusterBenchOptions): Promise<Cluste
     single: medianOf(single),
     cluster: medianOf(cluster),
     sharded: medianOf(sharded.map(([figures]) => figures)),
-    handOver: medianFigures(sharded.map(([, figures]) => figures)),
+    handOver: medianMeasurements(sharded.map(([, figures]) => figures)),
     etcdPuts: puts.length === 0 ? undefined : median(puts),
   };
 }
 
-async function measure(server: LoadedServer, scale: number, topics = 1): Promise<ClusterFigures> {
+async function measure(
+  server: ServerUnderLoad,
+  scale: number,
+  topics = 1,
+): Promise<ClusterMeasurements> {
   const overrides = { durationMs: Math.round(durationMs * scale), delayMs: 1_000, topics };
-  const events = loadFigures(await runLoad(server, "harness", overrides));
+  const events = summarizeBenchResult(await runLoad(server, "harness", overrides));
   const port = Number(server.ready.resp?.split(":").at(-1));
-  const load = { command: ["SET", anyKey, anyValue], depth: 1, requests: setRequests * scale };
+  const load = {
+    command: ["SET", randomKeyTemplate, sampleValue],
+    depth: 1,
+    requests: setRequests * scale,
+  };
   const sets = await runRedisBenchmark({ port, pid: server.pid }, load);
   return { events: events["ackedPerSecond"] ?? 0, sets: sets["perSecond"] ?? 0 };
 }
 
-async function measureCluster(program: string, scale: number): Promise<ClusterFigures> {
+async function measureCluster(program: string, scale: number): Promise<ClusterMeasurements> {
   const nats = await NatsCluster.start(program);
   const cluster = await ServerCluster.start(nats, { flags: steadyFlags });
   try {
@@ -150,7 +167,7 @@ class LagProbe {
   }
 }
 
-function medianOf(all: readonly ClusterFigures[]): ClusterFigures {
+function medianOf(all: readonly ClusterMeasurements[]): ClusterMeasurements {
   const lags = all.flatMap(({ lagP99Ms }) => lagP99Ms ?? []);
   return {
     events: median(all.map(({ events }) => events)),
@@ -163,17 +180,17 @@ export function formatClusterBench(result: ClusterBenchResult): string {
   const { single, cluster, sharded, handOver, etcdPuts: puts } = result;
   const all = [single, cluster, sharded];
   const [failed, requests, p99] = ["failed", "requests", "p99Ms"].map((name) => {
-    return formatFigure(handOver[name] ?? 0);
+    return formatMeasurement(handOver[name] ?? 0);
   });
   const rows = [
     ["", "one server", "cluster of 3", "with 3 shards", "etcd of 3"],
-    ["events/s, acknowledged", ...all.map(({ events }) => formatFigure(events)), ""],
+    ["events/s, acknowledged", ...all.map(({ events }) => formatMeasurement(events)), ""],
     [
       "durable SET/s",
-      ...all.map(({ sets }) => formatFigure(sets)),
-      puts === undefined ? "not installed" : formatFigure(puts),
+      ...all.map(({ sets }) => formatMeasurement(sets)),
+      puts === undefined ? "not installed" : formatMeasurement(puts),
     ],
-    ["follower's lag, p99", "", `${formatFigure(cluster.lagP99Ms ?? 0)} ms`, "", ""],
+    ["follower's lag, p99", "", `${formatMeasurement(cluster.lagP99Ms ?? 0)} ms`, "", ""],
     ["handing a shard over", "", "", `${failed} of ${requests} SETs failed, p99 ${p99} ms`, ""],
   ];
   return markdownTable(rows);
@@ -191,7 +208,7 @@ if (process.argv[1] === import.meta.filename) {
   const options = { runs: Number(values.runs), scale: Number(values.scale) };
   const beside = values.beside === undefined ? undefined : checkoutAt(values.beside);
   const result = await benchCluster(options);
-  console.log(`${formatMachine(machine())}\n\n${formatClusterBench(result)}`);
+  console.log(`${formatMachine(describeMachine())}\n\n${formatClusterBench(result)}`);
   if (options.scale === 1) recordResult("cluster", result);
   if (!values.nodes) {
     const figures = await benchProcesses({ ...options, counts: [1, 2, 4], beside });

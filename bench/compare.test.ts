@@ -2,7 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { requireServer } from "../test/support/real-server.ts";
 import type { ServerName } from "../test/support/real-server.ts";
-import { compare, formatComparison, loads, systemsOf } from "./compare.ts";
+import {
+  compareQueues,
+  formatComparison,
+  comparisonWorkloads,
+  parseSystemList,
+} from "./compare.ts";
 import type { System } from "./compare.ts";
 
 /** Each case lists the systems, the server that they need and the number of settings to try. */
@@ -14,7 +19,7 @@ const comparisons: readonly (readonly [ServerName, readonly System[], number])[]
 for (const [server, names, tries] of comparisons) {
   test(`compare() loses nothing on ${names.join(" and ")}`, async (t) => {
     if (requireServer(t, server) === undefined) return;
-    const result = await compare(names, { runs: 1, scale: 0.01, tries });
+    const result = await compareQueues(names, { runs: 1, scale: 0.01, tries });
     for (const [load, systems] of Object.entries(result.figures)) {
       assert.deepEqual(Object.keys(systems), names);
       for (const [system, figures] of Object.entries(systems)) {
@@ -37,7 +42,7 @@ test("formatComparison() has a row per metric, with ratios against equally durab
     systems: ["cronosdb", "always", "everysec", "beanstalkd"],
     runs: 1,
     scale: 1,
-    loads: loads(1),
+    loads: comparisonWorkloads(1),
     tunings: {},
     figures: { publish: figures, drain: figures, steady: figures, full: figures },
   });
@@ -52,12 +57,12 @@ test("formatComparison() has a row per metric, with ratios against equally durab
   assert.match(text, /whole seconds from the put/);
 });
 
-test("systemsOf() reports unknown systems and missing servers", () => {
-  assert.deepEqual(systemsOf("cronosdb"), ["cronosdb"]);
-  assert.match(String(systemsOf("cronosdb,beanstalk")), /^No system beanstalk: it is one of/);
+test("parseSystemList() reports unknown systems and missing servers", () => {
+  assert.deepEqual(parseSystemList("cronosdb"), ["cronosdb"]);
+  assert.match(String(parseSystemList("cronosdb,beanstalk")), /^No system beanstalk: it is one of/);
   const path = process.env["PATH"];
   process.env["PATH"] = "";
-  const text = String(systemsOf("cronosdb,beanstalkd"));
+  const text = String(parseSystemList("cronosdb,beanstalkd"));
   process.env["PATH"] = path;
   assert.match(text, /^beanstalkd is not installed \(tools\/install-servers installs it\)/);
 });

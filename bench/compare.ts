@@ -25,19 +25,19 @@ import type { BenchProfile } from "../src/cli/bench/bench-options.ts";
 import { findServer, missingServer } from "../test/support/real-server.ts";
 import type { ServerName } from "../test/support/real-server.ts";
 import { beanstalkdVersion } from "./support/beanstalkd.ts";
-import { compareSingle, formatSingle } from "./support/compare-single.ts";
-import { loadFigures, measureLoad } from "./support/cronosdb.ts";
+import { compareSingleJobs, formatSingleJobComparison } from "./support/compare-single.ts";
+import { summarizeBenchResult, measureLoad } from "./support/cronosdb.ts";
 import type { LoadOverrides } from "./support/cronosdb.ts";
-import { formatFigure, medianFigures } from "./support/figures.ts";
-import type { Figures } from "./support/figures.ts";
-import { formatMachine, machine } from "./support/machine.ts";
+import { formatMeasurement, medianMeasurements } from "./support/figures.ts";
+import type { Measurements } from "./support/figures.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
 import { otherQueues } from "./support/other-queues.ts";
 import type { QueueName, TunedQueue } from "./support/other-queues.ts";
 import { guarantees } from "./support/queue-guarantees.ts";
 import { redisVersion } from "./support/redis.ts";
 import { markdownTable, recordResult } from "./support/results.ts";
 
-export const systems = {
+export const systemLabels = {
   cronosdb: "CronosDB",
   always: "BullMQ, AOF always",
   everysec: "BullMQ, AOF everysec",
@@ -45,7 +45,7 @@ export const systems = {
   beanstalkd: "beanstalkd",
 } as const satisfies Record<"cronosdb" | QueueName, string>;
 
-export type System = keyof typeof systems;
+export type System = keyof typeof systemLabels;
 
 /** The systems that, like CronosDB, acknowledge a publish only after it is on disk. */
 const rivals: readonly (readonly [QueueName, string])[] = [
@@ -85,7 +85,7 @@ const lagNote =
   "other due time up to 1 s late.";
 
 /** Returns the workloads with their length multiplied by `scale`. Delays stay whole seconds. */
-export function loads(scale: number): Readonly<Record<LoadName, Load>> {
+export function comparisonWorkloads(scale: number): Readonly<Record<LoadName, Load>> {
   const seconds = (count: number): number => Math.max(200, Math.round(count * 1000 * scale));
   const delay = (count: number): number => Math.max(1, Math.round(count * scale)) * 1000;
   const events = Math.max(1000, Math.round(1000 * scale) * 100);
@@ -136,31 +136,31 @@ export interface Comparison {
   readonly systems: readonly System[];
   readonly runs: number;
   readonly scale: number;
-  readonly loads: ReturnType<typeof loads>;
+  readonly loads: ReturnType<typeof comparisonWorkloads>;
   /** The client settings that were chosen for the other systems. */
   readonly tunings: Readonly<Partial<Record<System, TunedQueue["tuning"]>>>;
   readonly figures: Readonly<Record<LoadName, SystemFigures>>;
 }
 
-type SystemFigures = Readonly<Partial<Record<System, Figures>>>;
+type SystemFigures = Readonly<Partial<Record<System, Measurements>>>;
 
 /** Runs each workload on the systems alternately, so that machine noise affects them equally. */
-export async function compare(
+export async function compareQueues(
   names: readonly System[],
   options: CompareOptions,
 ): Promise<Comparison> {
   const { runs, scale } = options;
-  const all = loads(scale);
+  const all = comparisonWorkloads(scale);
   const queues: Partial<Record<System, TunedQueue>> = {};
   for (const name of names) {
     if (name !== "cronosdb") queues[name] = await fastest(name, options);
   }
   const measure = async (load: Load): Promise<SystemFigures> => {
-    const found = names.map((name) => ({ name, runs: [] as Figures[] }));
+    const found = names.map((name) => ({ name, runs: [] as Measurements[] }));
     for (let run = 0; run < runs; run++) {
       for (const each of found) each.runs.push(await runOne(load, queues[each.name]));
     }
-    return Object.fromEntries(found.map((each) => [each.name, medianFigures(each.runs)]));
+    return Object.fromEntries(found.map((each) => [each.name, medianMeasurements(each.runs)]));
   };
   const figures = {
     publish: await measure(all.publish),
@@ -175,9 +175,12 @@ export async function compare(
 }
 
 /** Runs a workload on `queue`, or on CronosDB if `queue` is undefined. */
-async function runOne({ profile, options }: Load, queue: TunedQueue | undefined): Promise<Figures> {
+async function runOne(
+  { profile, options }: Load,
+  queue: TunedQueue | undefined,
+): Promise<Measurements> {
   if (queue === undefined) return measureLoad(profile, options);
-  return loadFigures(await queue.run(benchOptions(profile, options)));
+  return summarizeBenchResult(await queue.run(benchOptions(profile, options)));
 }
 
 /** Formats the result tables. The last columns compare CronosDB with equally durable systems. */
@@ -189,12 +192,12 @@ export function formatComparison({ systems: names, figures }: Comparison): strin
     const ours = value("cronosdb", row);
     const theirs = value(name, row);
     if (row.better === undefined) return "";
-    return `${formatFigure(row.better === "more" ? ours / theirs : theirs / ours)} ×`;
+    return `${formatMeasurement(row.better === "more" ? ours / theirs : theirs / ours)} ×`;
   };
-  const head = ["", ...names.map((name) => systems[name]), ...ahead.map(([, title]) => title)];
+  const head = ["", ...names.map((name) => systemLabels[name]), ...ahead.map(([, title]) => title)];
   const body = rows.map((row) => [
     row.what,
-    ...names.map((name) => formatFigure(value(name, row))),
+    ...names.map((name) => formatMeasurement(value(name, row))),
     ...ahead.map(([name]) => ratio(name, row)),
   ]);
   const note = names.includes("beanstalkd") ? [lagNote] : [];
@@ -220,10 +223,10 @@ function serverOf(name: System): ServerName | undefined {
 }
 
 /** Parses a comma-separated list of systems. Returns an error text if one is unknown or missing. */
-export function systemsOf(list: string): readonly System[] | string {
-  const all = Object.keys(systems) as System[];
+export function parseSystemList(list: string): readonly System[] | string {
+  const all = Object.keys(systemLabels) as System[];
   const wanted = list.split(",");
-  const unknown = wanted.find((name) => !(name in systems));
+  const unknown = wanted.find((name) => !(name in systemLabels));
   if (unknown !== undefined) return `No system ${unknown}: it is one of ${all.join(", ")}`;
   const names = all.filter((name) => wanted.includes(name));
   const missing = names.map(serverOf).find((name) => name && findServer(name) === undefined);
@@ -234,7 +237,7 @@ export function systemsOf(list: string): readonly System[] | string {
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
-      only: { type: "string", default: Object.keys(systems).join(",") },
+      only: { type: "string", default: Object.keys(systemLabels).join(",") },
       runs: { type: "string", default: "1" },
       scale: { type: "string", default: "1" },
       loads: { type: "string" },
@@ -242,20 +245,21 @@ async function main(): Promise<void> {
   });
   const isKnown = [undefined, "single", "batches"].includes(values.loads);
   const wrong = `No loads ${values.loads}: --loads is single or batches`;
-  const names = isKnown ? systemsOf(values.only) : wrong;
+  const names = isKnown ? parseSystemList(values.only) : wrong;
   if (typeof names === "string") {
     console.error(names);
     process.exitCode = 1;
     return;
   }
-  const where = { machine: machine(), versions: versions(names) };
+  const where = { machine: describeMachine(), versions: versions(names) };
   const options = { runs: Number(values.runs), scale: Number(values.scale) };
   const text = Object.entries(where.versions).map(([name, version]) => `; ${name} ${version}`);
   console.log(`${formatMachine(where.machine)}${text.join("")}; median of ${options.runs}\n`);
   const hasBoth = names.includes("cronosdb") && names.includes("always");
-  const single = hasBoth && values.loads !== "batches" ? await compareSingle(options) : undefined;
-  if (single !== undefined) console.log(`${formatSingle(single)}\n`);
-  const result = values.loads === "single" ? undefined : await compare(names, options);
+  const single =
+    hasBoth && values.loads !== "batches" ? await compareSingleJobs(options) : undefined;
+  if (single !== undefined) console.log(`${formatSingleJobComparison(single)}\n`);
+  const result = values.loads === "single" ? undefined : await compareQueues(names, options);
   if (result !== undefined) console.log(formatComparison(result));
   if (options.scale === 1) recordResult("compare", { ...where, ...options, ...result, single });
 }

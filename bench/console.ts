@@ -13,8 +13,8 @@ import { shopPages } from "../test/console/shop-pages.ts";
 import { startShop } from "../test/console/shop.ts";
 import type { Shop } from "../test/console/shop.ts";
 import { startBrowser, Visitor } from "../test/console/visitor.ts";
-import { formatFigure, median } from "./support/figures.ts";
-import { formatMachine, machine } from "./support/machine.ts";
+import { formatMeasurement, median } from "./support/figures.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
 import { markdownTable } from "./support/results.ts";
 
 const polling = ["", "topic?topic=emails", "groups", "dead-letters", "nodes"];
@@ -83,7 +83,7 @@ if (process.argv[1] === import.meta.filename) {
     only: { type: "string" },
   } as const;
   const { values } = parseArgs({ options });
-  console.log(`${formatMachine(machine())}; ${values.events} events\n`);
+  console.log(`${formatMachine(describeMachine())}; ${values.events} events\n`);
   const shop = await startShop(Number(values.events));
   const browser = await startBrowser();
   try {
@@ -97,7 +97,7 @@ if (process.argv[1] === import.meta.filename) {
       const cost = polling.includes(path)
         ? await pollingCost(browser, shop, [path, Number(values.seconds)])
         : undefined;
-      rows.push([name, formatFigure(median(times)), cost?.toFixed(1) ?? ""]);
+      rows.push([name, formatMeasurement(median(times)), cost?.toFixed(1) ?? ""]);
     }
     console.log(markdownTable(rows));
   } finally {

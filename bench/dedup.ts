@@ -34,11 +34,11 @@ const collectGarbage = runInNewContext("gc") as () => void;
 class FileRows implements ReadView {
   readonly #folder = mkdtempSync(join(tmpdir(), "cronosdb-dedup-"));
   readonly #file = openSync(join(this.#folder, "rows"), "w+");
-  readonly #places = new Map<Key, readonly [at: number, length: number]>();
+  readonly #offsets = new Map<Key, readonly [at: number, length: number]>();
   #end = 0;
 
   get(key: Key): Uint8Array | undefined {
-    const place = this.#places.get(key);
+    const place = this.#offsets.get(key);
     if (place === undefined) return undefined;
     const row = new Uint8Array(place[1]);
     readSync(this.#file, row, 0, row.length, place[0]);
@@ -53,7 +53,7 @@ class FileRows implements ReadView {
     const hooks: (() => void)[] = [];
     const put = (key: Key, value: Uint8Array) => {
       writeSync(this.#file, value, 0, value.length, this.#end);
-      this.#places.set(key, [this.#end, value.length]);
+      this.#offsets.set(key, [this.#end, value.length]);
       this.#end += value.length;
     };
     const tx: Transaction = {
@@ -64,9 +64,9 @@ class FileRows implements ReadView {
       reserve: () => {
         throw new Error("The index does not reserve");
       },
-      delete: (key) => void this.#places.delete(key),
+      delete: (key) => void this.#offsets.delete(key),
       deleteRange: (start, end) => {
-        for (const key of this.#keys(start, end)) this.#places.delete(key);
+        for (const key of this.#keys(start, end)) this.#offsets.delete(key);
       },
       onApplied: (hook) => void hooks.push(hook),
       onUndone: () => {},
@@ -84,7 +84,7 @@ class FileRows implements ReadView {
   };
 
   #keys(start: Key, end: Key | undefined): Key[] {
-    return [...this.#places.keys()].filter((key) => {
+    return [...this.#offsets.keys()].filter((key) => {
       return key >= start && (end === undefined || key < end);
     });
   }

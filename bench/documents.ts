@@ -13,26 +13,26 @@
 import { parseArgs } from "node:util";
 import { missingServer } from "../test/support/real-server.ts";
 import type { ServerProcess } from "../test/support/server-process.ts";
-import { besideMongod } from "./support/beside-mongod.ts";
+import { compareWithMongod } from "./support/beside-mongod.ts";
 import { thisCheckout } from "./support/checkout.ts";
 import { withServer } from "./support/cronosdb.ts";
 import {
   documentCount,
   documentLoads,
-  documentNumber,
-  findMessage,
+  sampleDocument,
+  mongoFindMessage,
   json,
-  mixed,
+  mixedWorkloadCommand,
   mixedSql,
   postgresTables,
 } from "./support/document-load.ts";
-import { formatFigure, medianFigures } from "./support/figures.ts";
-import type { Figures } from "./support/figures.ts";
-import { formatMachine, machine } from "./support/machine.ts";
+import { formatMeasurement, medianMeasurements } from "./support/figures.ts";
+import type { Measurements } from "./support/figures.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
 import { MongoClient } from "./support/mongo-load.ts";
 import { withPostgres } from "./support/postgres.ts";
 import type { Postgres } from "./support/postgres.ts";
-import { encode, RespClient } from "./support/resp-load.ts";
+import { encodeRespCommand, RespClient } from "./support/resp-load.ts";
 import { markdownTable } from "./support/results.ts";
 
 const clients = 50;
@@ -47,7 +47,7 @@ async function load<T>(
   connect: () => Promise<Client<T>>,
   command: () => T,
   durationMs: number,
-): Promise<Figures> {
+): Promise<Measurements> {
   const all = await Promise.all(Array.from({ length: clients }, connect));
   const times: number[] = [];
   const start = performance.now();
@@ -72,18 +72,18 @@ const scan = "scan, documents";
 const mixedLoad = "70 % read, 15 insert, 10 update, 5 delete";
 const mongo = "read one by an indexed field, Mongo";
 
-async function ours(durationMs: number): Promise<ReadonlyMap<string, Figures>> {
-  const measure = async ({ ready }: ServerProcess): Promise<ReadonlyMap<string, Figures>> => {
+async function ours(durationMs: number): Promise<ReadonlyMap<string, Measurements>> {
+  const measure = async ({ ready }: ServerProcess): Promise<ReadonlyMap<string, Measurements>> => {
     const port = Number(ready.resp?.split(":").at(-1));
     const connect = (): Promise<RespClient> => RespClient.connect(port);
     const client = await connect();
     const call = async (...words: readonly string[]): Promise<string> => {
-      const reply = await client.call(encode(...words));
+      const reply = await client.call(encodeRespCommand(...words));
       if (reply.startsWith("-")) throw new Error(reply);
       return reply;
     };
     for (let at = 0; at < documentCount; at += 100) {
-      const documents = Array.from({ length: 100 }, (_, each) => json(documentNumber(at + each)));
+      const documents = Array.from({ length: 100 }, (_, each) => json(sampleDocument(at + each)));
       await call("BUCKET.INSERT", "people", "DOCS", ...documents);
     }
     await call("BUCKET.CREATE", "new", "IF-NOT-EXISTS");
@@ -93,7 +93,7 @@ async function ours(durationMs: number): Promise<ReadonlyMap<string, Figures>> {
     for (const index of ["selector:email.bsonType:STRING", "selector:rank.bsonType:INT32"]) {
       while (!(await call("BUCKET.INDEX", "DESCRIBE", "people", index)).includes("READY"));
     }
-    const figures = new Map<string, Figures>();
+    const figures = new Map<string, Measurements>();
     for (const { what, resp } of documentLoads) {
       figures.set(what, await load(connect, resp, durationMs));
     }
@@ -104,27 +104,30 @@ async function ours(durationMs: number): Promise<ReadonlyMap<string, Figures>> {
     }
     const seconds = (performance.now() - start) / 1000;
     figures.set(scan, { perSecond: (scans * documentCount) / seconds });
-    figures.set(mixedLoad, await load(connect, mixed, durationMs));
+    figures.set(mixedLoad, await load(connect, mixedWorkloadCommand, durationMs));
     client.close();
     const address = Number(ready.mongo?.split(":").at(-1));
-    const find = await load(() => MongoClient.connect(address), findMessage, durationMs);
+    const find = await load(() => MongoClient.connect(address), mongoFindMessage, durationMs);
     figures.set(mongo, find);
     return figures;
   };
   return withServer(measure, thisCheckout, ["--mongo-addr", "127.0.0.1:0"]);
 }
 
-async function theirs(server: Postgres, durationMs: number): Promise<ReadonlyMap<string, Figures>> {
+async function theirs(
+  server: Postgres,
+  durationMs: number,
+): Promise<ReadonlyMap<string, Measurements>> {
   server.run(postgresTables);
   const seconds = String(Math.max(1, Math.round(durationMs / 1000)));
-  const run = async (sql: string, count = clients): Promise<Figures> => {
+  const run = async (sql: string, count = clients): Promise<Measurements> => {
     const flags = ["-c", String(count), "-j", "2", "-T", seconds, "-M", "prepared"];
     const printed = await server.bench(sql, flags);
     const perSecond = Number(/^tps = ([\d.]+)/m.exec(printed)?.[1]);
     if (Number.isNaN(perSecond)) throw new Error(`pgbench printed no speed: ${printed}`);
     return { perSecond, p50Ms: Number(/latency average = ([\d.]+)/.exec(printed)?.[1]) };
   };
-  const figures = new Map<string, Figures>();
+  const figures = new Map<string, Measurements>();
   for (const { what, sql } of documentLoads) figures.set(what, await run(sql));
   const condition = "doc->>'name' = 'nobody'";
   const { perSecond = 0 } = await run(`SELECT count(*) FROM people WHERE ${condition};`, 1);
@@ -144,8 +147,14 @@ export async function benchDocuments(options: {
   readonly durationMs: number;
 }): Promise<string> {
   const { runs, durationMs } = options;
-  const sides = { ours: new Map<string, Figures[]>(), theirs: new Map<string, Figures[]>() };
-  const add = (side: Map<string, Figures[]>, results: ReadonlyMap<string, Figures>): void => {
+  const sides = {
+    ours: new Map<string, Measurements[]>(),
+    theirs: new Map<string, Measurements[]>(),
+  };
+  const add = (
+    side: Map<string, Measurements[]>,
+    results: ReadonlyMap<string, Measurements>,
+  ): void => {
     for (const [what, figures] of results) side.set(what, [...(side.get(what) ?? []), figures]);
   };
   for (let run = 0; run < runs; run++) {
@@ -166,12 +175,13 @@ export async function benchDocuments(options: {
   const head = ["", "CronosDB/s", "PostgreSQL/s", "ratio", "bar", "p50, p99 ms"];
   const rows = Array.from(sides.ours, ([what, results]) => {
     const many = manyPer.get(what) ?? 1;
-    const { perSecond = 0, p50Ms, p99Ms } = medianFigures(results);
-    const other = (medianFigures(sides.theirs.get(what) ?? [])["perSecond"] ?? 0) * many;
+    const { perSecond = 0, p50Ms, p99Ms } = medianMeasurements(results);
+    const other = (medianMeasurements(sides.theirs.get(what) ?? [])["perSecond"] ?? 0) * many;
     const own = perSecond * many;
-    const times = p50Ms === undefined ? "" : `${formatFigure(p50Ms)}, ${formatFigure(p99Ms ?? 0)}`;
-    const beside = other === 0 ? ["", ""] : [formatFigure(other), (own / other).toFixed(2)];
-    return [what, formatFigure(own), ...beside, formatFigure(bars.get(what) ?? 0), times];
+    const times =
+      p50Ms === undefined ? "" : `${formatMeasurement(p50Ms)}, ${formatMeasurement(p99Ms ?? 0)}`;
+    const beside = other === 0 ? ["", ""] : [formatMeasurement(other), (own / other).toFixed(2)];
+    return [what, formatMeasurement(own), ...beside, formatMeasurement(bars.get(what) ?? 0), times];
   });
   return markdownTable([head, ...rows]);
 }
@@ -186,9 +196,9 @@ if (process.argv[1] === import.meta.filename) {
   });
   const runs = Number(values.runs);
   const durationMs = Number(values.seconds) * 1000;
-  console.log(`${formatMachine(machine())}; medians of ${runs}\n`);
+  console.log(`${formatMachine(describeMachine())}; medians of ${runs}\n`);
   if (values.only !== "mongod") console.log(`${await benchDocuments({ runs, durationMs })}\n`);
   if (values.only !== "postgres") {
-    console.log((await besideMongod(durationMs)) ?? missingServer("mongod"));
+    console.log((await compareWithMongod(durationMs)) ?? missingServer("mongod"));
   }
 }

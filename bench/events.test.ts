@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { benchEvents, caseNames, formatBeside, formatEvents } from "./events.ts";
+import { benchEvents, caseNames, formatCheckoutComparison, formatEvents } from "./events.ts";
 import { checkoutAt, thisCheckout } from "./support/checkout.ts";
 
 test("benchEvents() runs every case at a small scale without errors", async () => {
@@ -31,10 +31,10 @@ test("benchEvents() alternates between checkouts and returns a result for each",
   assert.throws(() => checkoutAt("/nowhere"), /^Error: No built checkout in \/nowhere/);
 });
 
-test("formatBeside() shows both values and their ratio", () => {
+test("formatCheckoutComparison() shows both values and their ratio", () => {
   const ours = { drain: { ackedPerSecond: 300_000 }, work: { embeddedPerSecond: 50_000 } };
   const theirs = { drain: { ackedPerSecond: 200_000 }, work: { embeddedPerSecond: 100_000 } };
-  const lines = formatBeside([ours, theirs], ["abc", "def+"]).split("\n");
+  const lines = formatCheckoutComparison([ours, theirs], ["abc", "def+"]).split("\n");
   assert.deepEqual(
     [lines[0], lines[2], lines[3], lines.at(-1)],
     [

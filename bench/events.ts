@@ -28,10 +28,10 @@ import { checkoutAt, serverProgram, thisCheckout } from "./support/checkout.ts";
 import type { Checkout } from "./support/checkout.ts";
 import { measureLoad, withDirectory, withServer } from "./support/cronosdb.ts";
 import type { LoadOverrides } from "./support/cronosdb.ts";
-import { formatFigure, medianFigures } from "./support/figures.ts";
-import type { Figures } from "./support/figures.ts";
+import { formatMeasurement, medianMeasurements } from "./support/figures.ts";
+import type { Measurements } from "./support/figures.ts";
 import { measureLibrary } from "./support/library-load.ts";
-import { commitOf, formatMachine, machine } from "./support/machine.ts";
+import { commitOf, formatMachine, describeMachine } from "./support/machine.ts";
 import { cpuMs, cpuPercent, rssMb } from "./support/process-usage.ts";
 import { markdownTable, recordResult } from "./support/results.ts";
 import { measureWork } from "./support/work-load.ts";
@@ -39,7 +39,7 @@ import { measureWork } from "./support/work-load.ts";
 const quickScale = 0.05;
 
 /** A reported metric and its optional target. */
-interface Bar {
+interface MetricTarget {
   readonly figure: string;
   readonly what: string;
   readonly atLeast?: number;
@@ -47,12 +47,16 @@ interface Bar {
 }
 
 interface Case {
-  readonly bars: readonly Bar[];
+  readonly bars: readonly MetricTarget[];
   /** Runs the case. A `scale` below 1 shortens it. */
-  measure(scale: number, checkout: Checkout): Promise<Figures>;
+  measure(scale: number, checkout: Checkout): Promise<Measurements>;
 }
 
-const nothingWrong: Bar = { figure: "wrong", what: "lost, early, twice or refused", atMost: 0 };
+const nothingWrong: MetricTarget = {
+  figure: "wrong",
+  what: "lost, early, twice or refused",
+  atMost: 0,
+};
 
 const cases = {
   harness: {
@@ -137,7 +141,7 @@ function ms(seconds: number, scale: number): number {
   return Math.max(200, Math.round(seconds * 1000 * scale));
 }
 
-function measureStart(_scale: number, checkout: Checkout): Promise<Figures> {
+function measureStart(_scale: number, checkout: Checkout): Promise<Measurements> {
   return withDirectory(async (directory) => {
     const start = performance.now();
     const server = await ServerProcess.start(directory, [], { program: serverProgram(checkout) });
@@ -148,7 +152,7 @@ function measureStart(_scale: number, checkout: Checkout): Promise<Figures> {
   });
 }
 
-function measureRest(scale: number, checkout: Checkout): Promise<Figures> {
+function measureRest(scale: number, checkout: Checkout): Promise<Measurements> {
   return withServer(async ({ pid }) => {
     // Wait for the background work of startup, which must not count as idle usage.
     await sleep(ms(3, scale));
@@ -157,7 +161,7 @@ function measureRest(scale: number, checkout: Checkout): Promise<Figures> {
 }
 
 /** Measures memory right after loading. The RSS includes file pages that the OS can reclaim. */
-async function measurePending(scale: number, checkout: Checkout): Promise<Figures> {
+async function measurePending(scale: number, checkout: Checkout): Promise<Measurements> {
   const events = Math.max(2_000, Math.round(1_000_000 * scale));
   const found = await benchPending(events, { checkout });
   const lost = found.events - found.pending + found.sampled - found.duplicates;
@@ -165,7 +169,7 @@ async function measurePending(scale: number, checkout: Checkout): Promise<Figure
   return { rssMb: rss, anonymousMb: anonymous, readyMs: found.readyMs, wrong: lost };
 }
 
-export type EventsResult = Readonly<Partial<Record<CaseName, Figures>>>;
+export type EventsResult = Readonly<Partial<Record<CaseName, Measurements>>>;
 
 export interface EventsOptions {
   readonly runs: number;
@@ -179,9 +183,9 @@ export async function benchEvents(
   names: readonly CaseName[],
   { runs, scale, checkouts = [thisCheckout] }: EventsOptions,
 ): Promise<readonly EventsResult[]> {
-  const results = checkouts.map(() => ({}) as Partial<Record<CaseName, Figures>>);
+  const results = checkouts.map(() => ({}) as Partial<Record<CaseName, Measurements>>);
   for (const name of names) {
-    const found = checkouts.map((checkout) => ({ checkout, runs: [] as Figures[] }));
+    const found = checkouts.map((checkout) => ({ checkout, runs: [] as Measurements[] }));
     for (let run = 0; run < runs; run++) {
       // Alternate the order, so that disk activity left by the previous run affects both checkouts.
       for (const each of run % 2 === 0 ? found : found.toReversed()) {
@@ -189,7 +193,9 @@ export async function benchEvents(
       }
     }
     for (const [at, each] of found.entries()) {
-      (results[at] as Partial<Record<CaseName, Figures>>)[name] = medianFigures(each.runs);
+      (results[at] as Partial<Record<CaseName, Measurements>>)[name] = medianMeasurements(
+        each.runs,
+      );
     }
   }
   return results;
@@ -202,33 +208,33 @@ export function formatEvents(result: EventsResult): string {
     const isMet = value >= (bar.atLeast ?? -Infinity) && value <= (bar.atMost ?? Infinity);
     const limit = formatLimit(bar);
     const met = limit === "" ? "" : isMet ? "yes" : "**no**";
-    return [name, bar.what, limit, formatFigure(value), met];
+    return [name, bar.what, limit, formatMeasurement(value), met];
   });
   return markdownTable([["", "what", "bar", "measured", "met"], ...rows]);
 }
 
 /** Formats the results of two checkouts side by side, with `titles` as column headings. */
-export function formatBeside(
+export function formatCheckoutComparison(
   [ours, theirs]: readonly [EventsResult, EventsResult],
   titles: readonly [string, string],
 ): string {
   const rows = measuredBars(ours).map(([name, bar]) => {
     const pair = [ours, theirs].map((result) => result[name]?.[bar.figure] ?? 0);
     const [one = 0, other = 0] = pair;
-    const ratio = other === 0 ? "" : formatFigure(one / other);
-    return [name, bar.what, formatLimit(bar), ...pair.map(formatFigure), ratio];
+    const ratio = other === 0 ? "" : formatMeasurement(one / other);
+    return [name, bar.what, formatLimit(bar), ...pair.map(formatMeasurement), ratio];
   });
   return markdownTable([["", "what", "bar", ...titles, "ratio"], ...rows]);
 }
 
-function measuredBars(result: EventsResult): readonly (readonly [CaseName, Bar])[] {
+function measuredBars(result: EventsResult): readonly (readonly [CaseName, MetricTarget])[] {
   const measured = caseNames.filter((name) => result[name] !== undefined);
   return measured.flatMap((name) => cases[name].bars.map((bar) => [name, bar] as const));
 }
 
-function formatLimit({ atLeast, atMost }: Bar): string {
-  if (atLeast !== undefined) return `≥ ${formatFigure(atLeast)}`;
-  return atMost === undefined ? "" : `≤ ${formatFigure(atMost)}`;
+function formatLimit({ atLeast, atMost }: MetricTarget): string {
+  if (atLeast !== undefined) return `≥ ${formatMeasurement(atLeast)}`;
+  return atMost === undefined ? "" : `≤ ${formatMeasurement(atMost)}`;
 }
 
 function caseNamed(name: string): CaseName {
@@ -251,7 +257,7 @@ async function main(): Promise<void> {
   const other = values.beside === undefined ? undefined : checkoutAt(values.beside);
   const runs = Number(values.runs);
   const scale = values.quick ? quickScale : Number(values.scale);
-  const where = machine();
+  const where = describeMachine();
   const length = scale === 1 ? "" : `; ${scale} of the time and of the events`;
   const head = `${formatMachine(where)}; median of ${runs}${length}`;
   if (other === undefined) {
@@ -263,7 +269,7 @@ async function main(): Promise<void> {
   const checkouts = [thisCheckout, other];
   const [figures = {}, beside = {}] = await benchEvents(names, { runs, scale, checkouts });
   const titles = [`this (${where.commit})`, `beside (${commitOf(other)})`] as const;
-  console.log(`${head}\n\n${formatBeside([figures, beside], titles)}`);
+  console.log(`${head}\n\n${formatCheckoutComparison([figures, beside], titles)}`);
 }
 
 if (process.argv[1] === import.meta.filename) await main();

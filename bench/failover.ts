@@ -23,15 +23,15 @@ import { NatsCluster } from "../test/support/nats-cluster.ts";
 import { findServer, missingServer } from "../test/support/real-server.ts";
 import { ServerCluster } from "../test/support/server-cluster.ts";
 import { loadPending } from "./pending.ts";
-import { formatFigure, median } from "./support/figures.ts";
+import { formatMeasurement, median } from "./support/figures.ts";
 import { markdownTable } from "./support/results.ts";
 import { SteadyWriter } from "./support/steady-writer.ts";
 
-export const endings = ["kill", "stop", "machine"] as const;
-export type Ending = (typeof endings)[number];
+export const failureModes = ["kill", "stop", "machine"] as const;
+export type FailureMode = (typeof failureModes)[number];
 
 /** The length of one write pause and of its two parts, in milliseconds. */
-export interface Pause {
+export interface FailoverPause {
   readonly pause: number;
   readonly noticed: number;
   readonly takenOver: number;
@@ -42,20 +42,20 @@ export interface FailoverOptions {
   readonly events: number;
   /** The number of measurements for each kind of failure. */
   readonly times: number;
-  readonly only?: readonly Ending[];
-  readonly onPause?: (ending: Ending, pause: Pause) => void;
+  readonly only?: readonly FailureMode[];
+  readonly onPause?: (ending: FailureMode, pause: FailoverPause) => void;
   /** The time that the cluster is left to settle before each failure. */
   readonly restMs?: number;
 }
 
 export async function benchFailover(
   options: FailoverOptions,
-): Promise<ReadonlyMap<Ending, readonly Pause[]>> {
+): Promise<ReadonlyMap<FailureMode, readonly FailoverPause[]>> {
   const program = findServer("nats-server");
   if (program === undefined) throw new Error(missingServer("nats-server"));
-  const { events, times, only = endings, onPause, restMs = 2_000 } = options;
+  const { events, times, only = failureModes, onPause, restMs = 2_000 } = options;
   const cluster = await ServerCluster.start(await NatsCluster.start(program));
-  const pauses = new Map<Ending, Pause[]>();
+  const pauses = new Map<FailureMode, FailoverPause[]>();
   try {
     const first = await cluster.settled();
     const db = await connect(first.ready.grpc);
@@ -63,7 +63,7 @@ export async function benchFailover(
     await db.close();
     const writer = new SteadyWriter(cluster);
     for (const ending of only) {
-      const measured: Pause[] = [];
+      const measured: FailoverPause[] = [];
       pauses.set(ending, measured);
       for (let time = 0; time < times; time++) {
         await cluster.settled();
@@ -85,7 +85,7 @@ interface Running {
   readonly writer: SteadyWriter;
 }
 
-async function pauseOf(ending: Ending, { cluster, writer }: Running): Promise<Pause> {
+async function pauseOf(ending: FailureMode, { cluster, writer }: Running): Promise<FailoverPause> {
   const { nats } = cluster;
   const leader = await cluster.settled();
   const others = cluster.nodes.filter((node) => node !== leader);
@@ -119,9 +119,12 @@ async function logLeader(nats: NatsCluster): Promise<string> {
   }
 }
 
-function print(pauses: ReadonlyMap<Ending, readonly Pause[]>): void {
+function print(pauses: ReadonlyMap<FailureMode, readonly FailoverPause[]>): void {
   const ms = (values: readonly number[]): string[] => {
-    return [`${formatFigure(median(values))} ms`, `${formatFigure(Math.max(...values))} ms`];
+    return [
+      `${formatMeasurement(median(values))} ms`,
+      `${formatMeasurement(Math.max(...values))} ms`,
+    ];
   };
   const rows = [...pauses].map(([ending, all]) => [
     ending,
@@ -142,7 +145,7 @@ if (process.argv[1] === import.meta.filename) {
       only: { type: "string", multiple: true },
     },
   });
-  const only = endings.filter((ending) => values.only?.includes(ending) ?? true);
+  const only = failureModes.filter((ending) => values.only?.includes(ending) ?? true);
   print(
     await benchFailover({
       events: Number(values.events),

@@ -15,17 +15,17 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { withDirectory, withServer } from "./support/cronosdb.ts";
-import { figuresFrom } from "./support/figures-process.ts";
-import { formatFigure, median } from "./support/figures.ts";
-import type { Figures } from "./support/figures.ts";
-import { formatMachine, machine } from "./support/machine.ts";
+import { measureInChildProcess } from "./support/figures-process.ts";
+import { formatMeasurement, median } from "./support/figures.ts";
+import type { Measurements } from "./support/figures.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
 import { withPostgres } from "./support/postgres.ts";
 import { withRedis } from "./support/redis.ts";
 import { markdownTable } from "./support/results.ts";
 
 const counts = { workflows: 4000, joins: 20, jobs: 100_000, events: 100_000, sleepers: 1_000_000 };
 type LoadName = keyof typeof counts;
-type Side = () => Promise<Figures | undefined>;
+type Side = () => Promise<Measurements | undefined>;
 
 interface Options {
   readonly runs: number;
@@ -35,9 +35,9 @@ interface Options {
 
 function sidesOf(load: LoadName, scale: number) {
   const count = Math.ceil(counts[load] * scale);
-  const run = (program: string, target: string, name: string = load): Promise<Figures> => {
+  const run = (program: string, target: string, name: string = load): Promise<Measurements> => {
     const options = { load: name, target, count };
-    return figuresFrom(join(import.meta.dirname, "support", program), options);
+    return measureInChildProcess(join(import.meta.dirname, "support", program), options);
   };
   return {
     count,
@@ -73,9 +73,12 @@ export async function benchJobs({ runs, scale, only }: Options): Promise<string>
     for (const [index, mode] of ["embedded", "server"].entries()) {
       const ours = must(rates[index]);
       const theirs = must(rates[2 + index] ?? rates[2]);
-      const compared = [`${rival}: ${formatFigure(theirs)}`, `${(ours / theirs).toFixed(2)} ×`];
+      const compared = [
+        `${rival}: ${formatMeasurement(theirs)}`,
+        `${(ours / theirs).toFixed(2)} ×`,
+      ];
       const cells = theirs === 0 ? [`${rival}: not installed`, ""] : compared;
-      rows.push([`${load}/s, ${mode}`, formatFigure(ours), ...cells]);
+      rows.push([`${load}/s, ${mode}`, formatMeasurement(ours), ...cells]);
     }
   };
   const plain = sidesOf("events", scale);
@@ -85,9 +88,9 @@ export async function benchJobs({ runs, scale, only }: Options): Promise<string>
   if (isWanted("sleepers")) {
     const { count, restarted } = sidesOf("sleepers", scale);
     const { own = 0, peak = 0, mapped = 0 } = await restarted();
-    const [now, most, files] = [own, peak, mapped].map(formatFigure);
+    const [now, most, files] = [own, peak, mapped].map(formatMeasurement);
     const memory = `${now} and ${files} mapped after a restart; at most ${most} while they start`;
-    rows.push([`MB with ${formatFigure(count)} sleeping runs`, memory, "", ""]);
+    rows.push([`MB with ${formatMeasurement(count)} sleeping runs`, memory, "", ""]);
   }
   return markdownTable(rows);
 }
@@ -102,6 +105,6 @@ if (process.argv[1] === import.meta.filename) {
   });
   const runs = Number(values.runs);
   const scale = Number(values.scale);
-  console.log(`${formatMachine(machine())}; medians of ${runs}\n`);
+  console.log(`${formatMachine(describeMachine())}; medians of ${runs}\n`);
   console.log(await benchJobs({ runs, scale, only: values.only?.split(",") }));
 }

@@ -13,11 +13,11 @@ import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import { ServerProcess } from "../test/support/server-process.ts";
 import { withDirectory } from "./support/cronosdb.ts";
-import { formatFigure } from "./support/figures.ts";
-import type { Figures } from "./support/figures.ts";
-import { formatMachine, machine } from "./support/machine.ts";
+import { formatMeasurement } from "./support/figures.ts";
+import type { Measurements } from "./support/figures.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
 import { residentMb } from "./support/process-usage.ts";
-import { RespClient, encode } from "./support/resp-load.ts";
+import { RespClient, encodeRespCommand } from "./support/resp-load.ts";
 import { markdownTable, recordResult } from "./support/results.ts";
 
 const value = "x".repeat(100);
@@ -28,7 +28,7 @@ const stride = 7919;
 const samples = 1000;
 
 /** Writes `count` keys, then measures a clean restart and a restart after SIGKILL. */
-export function benchKeys(count: number): Promise<Figures> {
+export function benchKeys(count: number): Promise<Measurements> {
   return withDirectory(async (directory) => {
     let server = await ServerProcess.start(directory);
     const start = performance.now();
@@ -75,7 +75,7 @@ async function write(server: ServerProcess, count: number): Promise<void> {
       for (let sent = 0; sent < batchKeys && next < count; sent++, next++) {
         commands.push(keyOf((next * stride) % count), value);
       }
-      assert.equal(await client.call(encode("MSET", ...commands)), "+OK\r\n");
+      assert.equal(await client.call(encodeRespCommand("MSET", ...commands)), "+OK\r\n");
     }
   });
 }
@@ -85,7 +85,7 @@ async function check(server: ServerProcess, count: number): Promise<void> {
   await withClients(server, async (client) => {
     while (left-- > 0) {
       const key = keyOf(Math.floor(Math.random() * count));
-      assert.equal(await client.call(encode("GET", key)), `$100\r\n${value}\r\n`, key);
+      assert.equal(await client.call(encodeRespCommand("GET", key)), `$100\r\n${value}\r\n`, key);
     }
   });
 }
@@ -103,7 +103,7 @@ async function withClients(
 }
 
 /** Formats the result as a Markdown table. */
-export function formatKeys(figures: Figures): string {
+export function formatKeys(figures: Measurements): string {
   const rows: readonly (readonly [string, string])[] = [
     ["perSecond", "written, keys/s"],
     ["loadedOwnMb", "after writing: own memory, MB"],
@@ -113,7 +113,7 @@ export function formatKeys(figures: Figures): string {
     ["reopenedMappedMb", "then: mapped pages of the file, MB"],
     ["recoverMs", "ready after kill -9, ms"],
   ];
-  const body = rows.map(([name, what]) => [what, formatFigure(figures[name] ?? 0)]);
+  const body = rows.map(([name, what]) => [what, formatMeasurement(figures[name] ?? 0)]);
   return markdownTable([["", "measured"], ...body]);
 }
 
@@ -125,7 +125,7 @@ if (process.argv[1] === import.meta.filename) {
     },
   });
   const count = Math.round(Number(values.count) * Number(values.scale));
-  const where = machine();
+  const where = describeMachine();
   const figures = await benchKeys(count);
   console.log(`${formatMachine(where)}; ${count.toLocaleString("en-US")} keys\n`);
   console.log(formatKeys(figures));

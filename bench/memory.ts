@@ -11,16 +11,16 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { ServerProcess } from "../test/support/server-process.ts";
-import { cases } from "./support/greedy-clients.ts";
+import { greedyClientCases } from "./support/greedy-clients.ts";
 import type { GreedyClient } from "./support/greedy-clients.ts";
 import { residentMb } from "./support/process-usage.ts";
 import { PingWatch } from "./support/ping-watch.ts";
 
 /** The maximum memory that the server may use in any case. */
-export const BAR_MB = 600;
+export const MEMORY_TARGET_MB = 600;
 /** The maximum time that one client may block another client. */
-export const BAR_MS = 100;
-const LOOK_MS = 10;
+export const STALL_TARGET_MS = 100;
+const SAMPLE_INTERVAL_MS = 10;
 
 export interface MemoryResult {
   /** The server's peak anonymous memory in MB. `beforeMb` is the value before the case ran. */
@@ -42,10 +42,10 @@ export async function benchMemory(client: GreedyClient, scale: number): Promise<
     let mostMb = beforeMb;
     const look = setInterval(() => {
       mostMb = Math.max(mostMb, residentMb(server.pid).own);
-    }, LOOK_MS);
+    }, SAMPLE_INTERVAL_MS);
     const pings = await PingWatch.start(server);
     const told = await act();
-    await sleep(LOOK_MS * 2);
+    await sleep(SAMPLE_INTERVAL_MS * 2);
     clearInterval(look);
     return { mostMb, beforeMb, waitedMs: await pings.end(), told };
   } finally {
@@ -57,7 +57,7 @@ export async function benchMemory(client: GreedyClient, scale: number): Promise<
 /** Formats the result of one case as a line of text. */
 export function formatMemory(name: string, result: MemoryResult): string {
   const { mostMb, beforeMb, waitedMs, told } = result;
-  const isMet = mostMb < BAR_MB && waitedMs < BAR_MS;
+  const isMet = mostMb < MEMORY_TARGET_MB && waitedMs < STALL_TARGET_MS;
   const memory = `${mostMb.toFixed(0)} MB (before ${beforeMb.toFixed(0)})`;
   const waited = `others waited ${waitedMs.toFixed(0)} ms`;
   const answer = told === "" ? "" : `: ${told}`;
@@ -69,7 +69,7 @@ async function main(): Promise<void> {
     allowPositionals: true,
     options: { scale: { type: "string", default: "1" } },
   });
-  for (const [name, client] of Object.entries(cases)) {
+  for (const [name, client] of Object.entries(greedyClientCases)) {
     if (positionals.length > 0 && !positionals.some((part) => name.includes(part))) continue;
     const result = await benchMemory(client, Number(values.scale));
     process.stdout.write(`${formatMemory(name, result)}\n`);

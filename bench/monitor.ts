@@ -11,8 +11,8 @@ import type { RemoteDatabase } from "../src/client/connect.ts";
 import type { ServerProcess } from "../test/support/server-process.ts";
 import { loadPending } from "./pending.ts";
 import { withServer } from "./support/cronosdb.ts";
-import { formatFigure, median } from "./support/figures.ts";
-import { formatMachine, machine } from "./support/machine.ts";
+import { formatMeasurement, median } from "./support/figures.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
 import { markdownTable } from "./support/results.ts";
 
 const paths = [
@@ -77,8 +77,8 @@ async function measure(server: ServerProcess, path: string, times: number): Prom
   while (all.length < times) all.push((answer = await ask(server, `/api/v1${path}`)).ms);
   state.isAsking = false;
   await other;
-  const figures = [firstMs, median(all), state.longest].map(formatFigure);
-  return [path, ...figures, answer.scanned === undefined ? "" : formatFigure(answer.scanned)];
+  const figures = [firstMs, median(all), state.longest].map(formatMeasurement);
+  return [path, ...figures, answer.scanned === undefined ? "" : formatMeasurement(answer.scanned)];
 }
 
 export function benchMonitor(events: number, times = 20): Promise<string> {
@@ -99,6 +99,6 @@ export function benchMonitor(events: number, times = 20): Promise<string> {
 
 if (process.argv[1] === import.meta.filename) {
   const { values } = parseArgs({ options: { events: { type: "string", default: "10000000" } } });
-  console.log(`${formatMachine(machine())}; ${values.events} events\n`);
+  console.log(`${formatMachine(describeMachine())}; ${values.events} events\n`);
   console.log(await benchMonitor(Number(values.events)));
 }

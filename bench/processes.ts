@@ -29,18 +29,18 @@ import { checkoutAt, thisCheckout } from "./support/checkout.ts";
 import type { Checkout } from "./support/checkout.ts";
 import { CpuQuotas } from "./support/cpu-quota.ts";
 import { addressesOf, withServer } from "./support/cronosdb.ts";
-import { dividedLoad } from "./support/divided-load.ts";
-import { median, medianFigures } from "./support/figures.ts";
-import type { Figures } from "./support/figures.ts";
-import { formatMachine, machine } from "./support/machine.ts";
-import { oneShardBeside } from "./support/one-shard.ts";
-import { formatProcesses, SHARE } from "./support/processes-table.ts";
-import type { ByProcesses, ProcessesFigures } from "./support/processes-table.ts";
-import { anyKey, anyValue, runRedisBenchmark } from "./support/redis-benchmark.ts";
+import { dividedBucketLoad } from "./support/divided-load.ts";
+import { median, medianMeasurements } from "./support/figures.ts";
+import type { Measurements } from "./support/figures.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
+import { compareSingleShard } from "./support/one-shard.ts";
+import { formatProcesses, CORES_PER_PROCESS } from "./support/processes-table.ts";
+import type { MeasurementsByProcessCount, ScalingResults } from "./support/processes-table.ts";
+import { randomKeyTemplate, sampleValue, runRedisBenchmark } from "./support/redis-benchmark.ts";
 import { recordResult } from "./support/results.ts";
 import { jobsLoad } from "./support/spread-jobs.ts";
-import { publishLoad, spreadLoad } from "./support/spread-load.ts";
-import type { SpreadLoad } from "./support/spread-load.ts";
+import { publishLoad, shardedSeriesLoad } from "./support/spread-load.ts";
+import type { ShardedLoadOptions } from "./support/spread-load.ts";
 
 const MOVED_BYTES = 2 ** 30;
 const MEASURED_MS = 10_000;
@@ -69,7 +69,7 @@ export interface ProcessesOptions {
   readonly isQuotaOptional?: boolean;
 }
 
-export async function benchProcesses(options: ProcessesOptions): Promise<ProcessesFigures> {
+export async function benchProcesses(options: ProcessesOptions): Promise<ScalingResults> {
   const { runs, scale, only = parts, beside } = options;
   const timing = { warmUpMs: MEASURED_MS * scale, durationMs: MEASURED_MS * scale };
   const part = <T>(name: Part, measure: () => Promise<T>) => {
@@ -77,55 +77,73 @@ export async function benchProcesses(options: ProcessesOptions): Promise<Process
   };
   const rounds = async <T>(measure: (server: BenchServerAddresses) => Promise<T>): Promise<T[]> => {
     const all: T[] = [];
-    for (let run = 0; run < runs; run++) all.push(await ofPair(measure));
+    for (let run = 0; run < runs; run++) all.push(await withTwoProcesses(measure));
     return all;
   };
   return {
-    sets: await part("sets", () => onShares(options, setLoad)),
-    publishing: await part("publishing", () => onShares(options, publishLoad)),
-    jobs: await part("jobs", () => onShares(options, jobsLoad)),
-    series: await part("series", () => onShares(options, spreadLoad)),
-    documents: await part("documents", () => onShares(options, dividedLoad)),
+    sets: await part("sets", () => measureWithQuotas(options, setLoad)),
+    publishing: await part("publishing", () => measureWithQuotas(options, publishLoad)),
+    jobs: await part("jobs", () => measureWithQuotas(options, jobsLoad)),
+    series: await part("series", () => measureWithQuotas(options, shardedSeriesLoad)),
+    documents: await part("documents", () => measureWithQuotas(options, dividedBucketLoad)),
     forwarding: await part("forwarding", async () => {
       return medianCosts(await rounds((server) => measureForwardingCost(server, timing)));
     }),
     transactions: await part("transactions", async () => {
       return median(await rounds((server) => transactionWorkload(server, timing)));
     }),
-    moving: await part("moving", () => ofPair((each) => moveUnderLoad(each, MOVED_BYTES * scale))),
+    moving: await part("moving", () =>
+      withTwoProcesses((each) => moveUnderLoad(each, MOVED_BYTES * scale)),
+    ),
     oneShard: await part("one-shard", async () => {
-      return beside === undefined ? null : oneShardBeside(beside, { runs, scale });
+      return beside === undefined ? null : compareSingleShard(beside, { runs, scale });
     }),
   };
 }
 
 /** Runs a workload under CPU quotas for each process count, alternating to even out noise. */
-async function onShares(options: ProcessesOptions, load: typeof spreadLoad): Promise<ByProcesses> {
-  const all = new Map(options.counts.map((count): [number, Figures[]] => [count, []]));
+async function measureWithQuotas(
+  options: ProcessesOptions,
+  load: typeof shardedSeriesLoad,
+): Promise<MeasurementsByProcessCount> {
+  const all = new Map(options.counts.map((count): [number, Measurements[]] => [count, []]));
   for (let run = 0; run < options.runs; run++) {
     for (const [count, rounds] of all) {
       const quotas = new CpuQuotas();
-      const measure = async (server: ServerProcess): Promise<Figures> => {
+      const measure = async (server: ServerProcess): Promise<Measurements> => {
         if (count > 1) await waitForStableShards(addressesOf(server));
         const pids = count === 1 ? [server.pid] : server.shards.map(({ pid }) => pid);
         const limit = (): boolean => {
-          return pids.every((pid) => quotas.limit(pid, SHARE)) || options.isQuotaOptional === true;
+          return (
+            pids.every((pid) => quotas.limit(pid, CORES_PER_PROCESS)) ||
+            options.isQuotaOptional === true
+          );
         };
         return load(server, { pids, limit, scale: options.scale });
       };
       rounds.push(await served(count, measure).finally(() => quotas.remove()));
     }
   }
-  const medians = Array.from(all, ([count, rounds]) => [count, medianFigures(rounds)] as const);
+  const medians = Array.from(
+    all,
+    ([count, rounds]) => [count, medianMeasurements(rounds)] as const,
+  );
   return Object.fromEntries(medians.filter(([, figures]) => Object.keys(figures).length > 0));
 }
 
 /** Measures SETs per second through the shared port and with cluster-aware clients. */
-async function setLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
+async function setLoad(server: ServerProcess, load: ShardedLoadOptions): Promise<Measurements> {
   const requests = Math.ceil(100_000 * load.pids.length * load.scale);
   const sets = async (port: number, isCluster = false): Promise<number> => {
-    const command = isCluster ? ["--cluster", "SET", `{tag}${anyKey}`] : ["SET", anyKey];
-    const asked = { command: [...command, anyValue], depth: 64, requests, keys: BENCH_KEY_COUNT };
+    const command = isCluster
+      ? ["--cluster", "SET", `{tag}${randomKeyTemplate}`]
+      : ["SET", randomKeyTemplate];
+    const asked = {
+      command: [...command, sampleValue],
+      depth: 64,
+      requests,
+      keys: BENCH_KEY_COUNT,
+    };
     return (await runRedisBenchmark({ port, pid: server.pid }, asked))["perSecond"] ?? 0;
   };
   // Warm up the JIT compiler before the quota applies.
@@ -146,7 +164,7 @@ function medianCosts(runs: readonly ForwardingCost[]): ForwardingCost {
   return { SET: middle("SET"), GET: middle("GET") };
 }
 
-function ofPair<T>(use: (server: BenchServerAddresses) => Promise<T>): Promise<T> {
+function withTwoProcesses<T>(use: (server: BenchServerAddresses) => Promise<T>): Promise<T> {
   return served(2, async (server) => {
     await waitForStableShards(addressesOf(server));
     return use(addressesOf(server));
@@ -170,7 +188,7 @@ if (process.argv[1] === import.meta.filename) {
   const only = parts.filter((name) => name in values);
   const beside = values.beside === undefined ? undefined : checkoutAt(values.beside);
   const options = { runs: Number(values.runs), scale: Number(values.scale), counts: [1, 2, 4] };
-  console.log(`${formatMachine(machine())}\n`);
+  console.log(`${formatMachine(describeMachine())}\n`);
   const result = await benchProcesses({ ...options, beside, only: only.length > 0 ? only : parts });
   console.log(formatProcesses(result));
   const isWhole = options.scale === 1 && only.length === 0;

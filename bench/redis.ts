@@ -25,11 +25,16 @@ import { parseArgs } from "node:util";
 import { runBullmqJobs } from "./support/bullmq-jobs.ts";
 import { withServer } from "./support/cronosdb.ts";
 import { etcdPuts, etcdTransactions, withEtcd } from "./support/etcd.ts";
-import { formatFigure, medianFigures } from "./support/figures.ts";
-import type { Figures } from "./support/figures.ts";
+import { formatMeasurement, medianMeasurements } from "./support/figures.ts";
+import type { Measurements } from "./support/figures.ts";
 import { residentMb } from "./support/process-usage.ts";
-import { formatMachine, machine } from "./support/machine.ts";
-import { anyKey, anyValue, clients, runRedisBenchmark } from "./support/redis-benchmark.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
+import {
+  randomKeyTemplate,
+  sampleValue,
+  clientCount,
+  runRedisBenchmark,
+} from "./support/redis-benchmark.ts";
 import type { Target } from "./support/redis-benchmark.ts";
 import { redisVersion, withRedisProcess } from "./support/redis.ts";
 import { runTransactions } from "./support/resp-load.ts";
@@ -51,12 +56,15 @@ interface Case {
   readonly bar?: number;
 }
 
-const get: Command = ["GET", anyKey];
-const set: Command = ["SET", anyKey, anyValue];
-const zget: Command = ["ZGET", anyKey];
-const zset: Command = ["ZSET", anyKey, anyValue];
-const mset: Command = ["MSET", ...Array.from({ length: 10 }, () => [anyKey, anyValue]).flat()];
-const hset: Command = ["HSET", "hash", anyKey, anyValue];
+const get: Command = ["GET", randomKeyTemplate];
+const set: Command = ["SET", randomKeyTemplate, sampleValue];
+const zget: Command = ["ZGET", randomKeyTemplate];
+const zset: Command = ["ZSET", randomKeyTemplate, sampleValue];
+const mset: Command = [
+  "MSET",
+  ...Array.from({ length: 10 }, () => [randomKeyTemplate, sampleValue]).flat(),
+];
+const hset: Command = ["HSET", "hash", randomKeyTemplate, sampleValue];
 
 interface Group {
   readonly keys?: number;
@@ -82,7 +90,7 @@ function ofCollection(command: Command, requests = 1_000_000): [Case, Case] {
 function ofQueue(key: string): [Case, Case] {
   const size = { depth: 16, requests: 500_000 };
   return [
-    { what: `LPUSH, ${key} list`, ...size, command: ["LPUSH", key, anyValue] },
+    { what: `LPUSH, ${key} list`, ...size, command: ["LPUSH", key, sampleValue] },
     { what: `RPOP, ${key} list`, ...size, command: ["RPOP", key] },
   ];
 }
@@ -91,11 +99,11 @@ function ofQueue(key: string): [Case, Case] {
  * Returns the loads that fill the lists. "used" keeps some elements, as an empty list is deleted.
  */
 function queuesFill(): Case[] {
-  const hundred = Array.from({ length: 100 }, () => anyValue);
+  const hundred = Array.from({ length: 100 }, () => sampleValue);
   const million = (...command: Command): Case => ({ what: "", depth: 1, requests: 1e4, command });
   const push = (key: string): Case => million("LPUSH", key, ...hundred);
   const round = [push("used"), million("RPOP", "used", "100"), push("long")];
-  return [million("LPUSH", "used", anyValue), ...Array.from({ length: 10 }, () => round).flat()];
+  return [million("LPUSH", "used", sampleValue), ...Array.from({ length: 10 }, () => round).flat()];
 }
 
 const jobs: Case = { what: "BullMQ", depth: 1, requests: 20_000, command: runBullmqJobs, bar: 0.5 };
@@ -115,18 +123,18 @@ const groups: Readonly<Record<string, Group>> = {
     ],
   },
   hashes: { cases: atBothDepths("HSET", hset) },
-  counters: { cases: atBothDepths("INCR", ["INCR", anyKey]) },
+  counters: { cases: atBothDepths("INCR", ["INCR", randomKeyTemplate]) },
   expiring: { cases: atBothDepths("SET with expiry", [...set, "EX", "3600"]) },
   large: {
     keys: 10_000_000,
     cases: [{ what: "SET, ten million keys", depth: 16, requests: 1_000_000, command: set }],
   },
-  lists: { cases: [...ofCollection(["LPUSH", "l", anyValue]), ...ofCollection(["LPOP", "l"])] },
-  sets: { cases: ofCollection(["SADD", "s", anyKey]) },
+  lists: { cases: [...ofCollection(["LPUSH", "l", sampleValue]), ...ofCollection(["LPOP", "l"])] },
+  sets: { cases: ofCollection(["SADD", "s", randomKeyTemplate]) },
   sorted: {
     // There are fewer pops than ZADDs, because most ZADDs update an existing member.
     cases: [
-      ...ofCollection(["ZADD", "z", "__rand_int__", anyKey], 600_000),
+      ...ofCollection(["ZADD", "z", "__rand_int__", randomKeyTemplate], 600_000),
       ...ofCollection(["ZPOPMIN", "z"], 200_000),
     ],
   },
@@ -147,14 +155,14 @@ export interface RedisBenchOptions {
 export interface RedisBenchRow {
   readonly what: string;
   readonly bar?: number;
-  readonly ours: Figures;
-  readonly theirs: Figures;
+  readonly ours: Measurements;
+  readonly theirs: Measurements;
 }
 
 export interface RedisBenchResult extends RedisBenchOptions {
   readonly rows: readonly RedisBenchRow[];
   /** The throughput of etcd's puts and transactions, or undefined if it is not installed. */
-  readonly etcd: { readonly puts: Figures; readonly transactions: Figures } | undefined;
+  readonly etcd: { readonly puts: Measurements; readonly transactions: Measurements } | undefined;
 }
 
 export async function benchRedis(options: RedisBenchOptions): Promise<RedisBenchResult> {
@@ -175,7 +183,7 @@ export async function benchRedis(options: RedisBenchOptions): Promise<RedisBench
   rows.push(transactions);
   const durationMs = 5000 * options.scale;
   const etcd = await withEtcd(async (call) => {
-    const puts = await etcdPuts(call, { clients, durationMs });
+    const puts = await etcdPuts(call, { clients: clientCount, durationMs });
     const load = { clients: transactionConnections, durationMs };
     return { puts, transactions: await etcdTransactions(call, load) };
   });
@@ -194,16 +202,20 @@ async function benchGroup(
   { keys = 1_000_000, cases, fill = [{ ...cases[0], depth: 64, requests: keys }] }: Group,
   { runs, scale }: RedisBenchOptions,
 ): Promise<RedisBenchRow[]> {
-  const load = async (side: keyof Servers, each: Case): Promise<Figures> => {
+  const load = async (side: keyof Servers, each: Case): Promise<Measurements> => {
     const command = side === "ours" ? each.command : (each.theirs ?? each.command);
-    const requests = Math.max(clients * each.depth, Math.round(each.requests * scale));
+    const requests = Math.max(clientCount * each.depth, Math.round(each.requests * scale));
     const figures = await (typeof command === "function"
       ? command(servers[side], requests)
       : runRedisBenchmark(servers[side], { ...each, command, requests, keys }));
     return { ...figures, memoryMb: residentMb(servers[side].pid).own };
   };
   for (const side of sides) for (const each of fill) await load(side, each);
-  const loads = cases.map((each) => ({ each, ours: [] as Figures[], theirs: [] as Figures[] }));
+  const loads = cases.map((each) => ({
+    each,
+    ours: [] as Measurements[],
+    theirs: [] as Measurements[],
+  }));
   for (let run = 0; run < runs; run++) {
     for (const figures of loads) {
       for (const side of sidesOf(run)) figures[side].push(await load(side, figures.each));
@@ -220,7 +232,7 @@ async function benchTransactions(
   servers: Servers,
   { runs, scale }: RedisBenchOptions,
 ): Promise<RedisBenchRow> {
-  const figures = { ours: [] as Figures[], theirs: [] as Figures[] };
+  const figures = { ours: [] as Measurements[], theirs: [] as Measurements[] };
   for (let run = 0; run < runs; run++) {
     for (const side of sidesOf(run)) {
       figures[side].push(await transact(servers[side], dialects[side], 4000 * scale));
@@ -235,13 +247,13 @@ function sidesOf(run: number): readonly (keyof Servers)[] {
 
 const dialects = { ours: "cronosdb", theirs: "redis" } as const satisfies Record<string, Dialect>;
 
-function transact(target: Target, dialect: Dialect, durationMs: number): Promise<Figures> {
+function transact(target: Target, dialect: Dialect, durationMs: number): Promise<Measurements> {
   const { port } = target;
   return runTransactions({ port, connections: transactionConnections, durationMs }, dialect);
 }
 
-function medians(figures: { readonly ours: Figures[]; readonly theirs: Figures[] }) {
-  return { ours: medianFigures(figures.ours), theirs: medianFigures(figures.theirs) };
+function medians(figures: { readonly ours: Measurements[]; readonly theirs: Measurements[] }) {
+  return { ours: medianMeasurements(figures.ours), theirs: medianMeasurements(figures.theirs) };
 }
 
 /** Formats the result as Markdown tables. */
@@ -251,13 +263,13 @@ export function formatRedisBench({ rows, etcd }: RedisBenchResult): string {
     const ours = row.ours[name];
     const theirs = row.theirs[name];
     if (ours === undefined || theirs === undefined) return "";
-    return `${formatFigure(ours)}, ${formatFigure(theirs)}`;
+    return `${formatMeasurement(ours)}, ${formatMeasurement(theirs)}`;
   };
   const body = rows.map((row) => {
     const ours = row.ours["perSecond"] ?? 0;
     const theirs = row.theirs["perSecond"] ?? 0;
     const bar = row.bar === undefined ? "" : `≥ ${row.bar}`;
-    const figures = [ours, theirs].map(formatFigure);
+    const figures = [ours, theirs].map(formatMeasurement);
     const ratio = (ours / theirs).toFixed(2);
     const pairs = ["p99Ms", "cpuUs", "memoryMb"].map((name) => pair(row, name));
     return [row.what, ...figures, ratio, bar, ...pairs];
@@ -274,11 +286,11 @@ function formatEtcd(etcd: RedisBenchResult["etcd"], rows: RedisBenchResult["rows
   const transactions = rows.at(-1)?.ours["perSecond"] ?? 0;
   const theirs = { puts: etcd.puts["perSecond"] ?? 0, tx: etcd.transactions["perSecond"] ?? 0 };
   const line = (what: string, a: number, b: number): string[] => {
-    return [what, formatFigure(a), formatFigure(b), (a / b).toFixed(1)];
+    return [what, formatMeasurement(a), formatMeasurement(b), (a / b).toFixed(1)];
   };
   return markdownTable([
     ["", "CronosDB/s", "etcd/s", "ratio"],
-    line(`durable puts, ${clients} clients`, puts, theirs.puts),
+    line(`durable puts, ${clientCount} clients`, puts, theirs.puts),
     line(`transactions, ${transactionConnections}`, transactions, theirs.tx),
   ]);
 }
@@ -291,7 +303,7 @@ if (process.argv[1] === import.meta.filename) {
       scale: { type: "string", default: "1" },
     },
   });
-  const where = { machine: machine(), versions: { redis: redisVersion() } };
+  const where = { machine: describeMachine(), versions: { redis: redisVersion() } };
   const only = values.only?.split(",");
   const result = await benchRedis({ runs: Number(values.runs), scale: Number(values.scale), only });
   const run = `redis ${where.versions.redis}; medians of ${result.runs}`;

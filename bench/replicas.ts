@@ -23,15 +23,15 @@ import { NodeProcess } from "../test/support/node-process.ts";
 import { findServer, missingServer } from "../test/support/real-server.ts";
 import { ServerCluster } from "../test/support/server-cluster.ts";
 import { settledReplicas } from "../test/support/settled-shards.ts";
-import { formatFigure } from "./support/figures.ts";
-import type { Figures } from "./support/figures.ts";
+import { formatMeasurement } from "./support/figures.ts";
+import type { Measurements } from "./support/figures.ts";
 import { PacedLoad } from "./support/paced-load.ts";
 import { cpuMs, residentMb } from "./support/process-usage.ts";
 
 const VALUE_BYTES = 1_000;
 const BATCH_KEYS = 500;
 /** The parameters that simulate the heartbeat rate of 400 processes. */
-const NEWS = { senders: 400, burst: 10, everyMs: 10 };
+const HEARTBEATS = { senders: 400, burst: 10, everyMs: 10 };
 
 export interface ReplicaOptions {
   readonly shards: number;
@@ -42,7 +42,7 @@ export interface ReplicaOptions {
   readonly steadyMs: number;
 }
 
-export async function benchStorage(options: ReplicaOptions): Promise<Figures> {
+export async function benchStorage(options: ReplicaOptions): Promise<Measurements> {
   const sizesOn = (count: number) =>
     withCluster(count, options, async ({ nodes }) => {
       // Stopping the nodes flushes all rows to disk.
@@ -61,7 +61,7 @@ export async function benchStorage(options: ReplicaOptions): Promise<Figures> {
   };
 }
 
-export function benchMoves(options: ReplicaOptions): Promise<Figures> {
+export function benchMoves(options: ReplicaOptions): Promise<Measurements> {
   return withCluster(3, options, async (cluster) => {
     const { nodes, nats, directory } = cluster;
     const place = { name: "n4", directory: join(directory, "n4"), servers: nats.addresses };
@@ -90,7 +90,7 @@ export function benchMoves(options: ReplicaOptions): Promise<Figures> {
   });
 }
 
-export function benchCosts({ shards, steadyMs }: ReplicaOptions): Promise<Figures> {
+export function benchCosts({ shards, steadyMs }: ReplicaOptions): Promise<Measurements> {
   return withCluster(3, { shards, steadyMs, keys: 0 }, async ({ nodes, nats }) => {
     const replicas = nodes.flatMap(({ pid }) => {
       const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8");
@@ -127,9 +127,13 @@ async function announce(nats: NatsCluster, ms: number): Promise<number> {
   const connection = await connectNats(nats.addresses);
   const subject = heartbeatSubjectOf({ shard: "shards", node: "" });
   let sent = 0;
-  for (const end = performance.now() + ms; performance.now() < end; await sleep(NEWS.everyMs)) {
-    for (let n = 0; n < NEWS.burst; n++) {
-      const news = { shard: 1, node: `x${sent++ % NEWS.senders}`, role: "stopped", epoch: 0 };
+  for (
+    const end = performance.now() + ms;
+    performance.now() < end;
+    await sleep(HEARTBEATS.everyMs)
+  ) {
+    for (let n = 0; n < HEARTBEATS.burst; n++) {
+      const news = { shard: 1, node: `x${sent++ % HEARTBEATS.senders}`, role: "stopped", epoch: 0 };
       connection.publish(subject, JSON.stringify({ ...news, index: sent, isCurrent: false }));
     }
   }
@@ -200,7 +204,7 @@ if (process.argv[1] === import.meta.filename) {
   for (const [part, measure] of Object.entries(parts)) {
     if (values.only?.includes(part) === false) continue;
     for (const [name, value] of Object.entries(await measure(options))) {
-      console.log(`${part.padEnd(8)} ${name.padEnd(40)} ${formatFigure(value)}`);
+      console.log(`${part.padEnd(8)} ${name.padEnd(40)} ${formatMeasurement(value)}`);
     }
   }
 }

@@ -15,14 +15,14 @@ import { parseArgs } from "node:util";
 import type { Engine } from "../src/engine/engine.ts";
 import { open } from "../src/engine/open/open.ts";
 import { parseQuery } from "../src/influxql/parse.ts";
-import { Stalls } from "./support/stalls.ts";
+import { StallMonitor } from "./support/stalls.ts";
 
 const LINES_PER_BODY = 5000;
 const DATABASE = "bench";
 const FIRST_SECOND = 1_700_000_000;
 
 /** The measured values, keyed by name. */
-export type SeriesIndexFigures = Readonly<Record<string, number>>;
+export type SeriesIndexMeasurements = Readonly<Record<string, number>>;
 
 /** Returns line protocol that creates `count` new series. */
 function newLines(first: number, count: number): Buffer {
@@ -36,9 +36,9 @@ function newLines(first: number, count: number): Buffer {
   return Buffer.from(text);
 }
 
-async function create(engine: Engine, series: number): Promise<SeriesIndexFigures> {
+async function create(engine: Engine, series: number): Promise<SeriesIndexMeasurements> {
   await ask(engine, `CREATE DATABASE ${DATABASE}`);
-  const stalls = new Stalls();
+  const stalls = new StallMonitor();
   const start = performance.now();
   const cpu = process.cpuUsage();
   let slowest = Number.POSITIVE_INFINITY;
@@ -95,10 +95,10 @@ const questions = (series: number): Readonly<Record<string, string>> => ({
   "points of a regex": `SELECT usage FROM cpu WHERE rack =~ /^rack_1[01]$/ GROUP BY host`,
 });
 
-async function question(engine: Engine, series: number): Promise<SeriesIndexFigures> {
+async function question(engine: Engine, series: number): Promise<SeriesIndexMeasurements> {
   const figures: Record<string, number> = {};
   for (const [name, text] of Object.entries(questions(series))) {
-    const stalls = new Stalls();
+    const stalls = new StallMonitor();
     const start = performance.now();
     await ask(engine, text);
     figures[`${name}, ms`] = performance.now() - start;
@@ -113,9 +113,9 @@ async function question(engine: Engine, series: number): Promise<SeriesIndexFigu
 export async function benchSeriesIndex(
   series: number,
   folder: string,
-): Promise<SeriesIndexFigures> {
+): Promise<SeriesIndexMeasurements> {
   const path = join(folder, "db");
-  let created: SeriesIndexFigures = {};
+  let created: SeriesIndexMeasurements = {};
   if (!existsSync(path)) {
     const engine = await open(path);
     created = await create(engine, series);

@@ -10,10 +10,10 @@ import { parseArgs } from "node:util";
 import { open } from "../src/engine/open/open.ts";
 import { ServerProcess } from "../test/support/server-process.ts";
 import { withDirectory } from "./support/cronosdb.ts";
-import { formatFigure } from "./support/figures.ts";
-import { dataKinds, fills } from "./support/fill.ts";
+import { formatMeasurement } from "./support/figures.ts";
+import { dataKinds, dataLoaders } from "./support/fill.ts";
 import type { DataKind } from "./support/fill.ts";
-import { formatMachine, machine } from "./support/machine.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
 import { cpuMs, residentMb } from "./support/process-usage.ts";
 import { markdownTable } from "./support/results.ts";
 
@@ -28,7 +28,7 @@ export function benchSizing(kind: DataKind, count: number): Promise<Sizing> {
   return withDirectory(async (directory) => {
     const server = await ServerProcess.start(directory);
     const startMs = cpuMs(server.pid);
-    const used = await fills[kind](server, count)
+    const used = await dataLoaders[kind](server, count)
       .then(() => ({ ms: cpuMs(server.pid) - startMs, memoryMb: residentMb(server.pid).own }))
       .finally(() => server.stop());
     const db = await open(directory);
@@ -45,11 +45,11 @@ function bytesIn(directory: string): number {
 
 if (process.argv[1] === import.meta.filename) {
   const { values } = parseArgs({ options: { count: { type: "string", default: "1000000" } } });
-  console.log(`${formatMachine(machine())}\n`);
+  console.log(`${formatMachine(describeMachine())}\n`);
   const rows = [["", "bytes on disk, each", "µs of processor, each", "memory, MB"]];
   for (const kind of dataKinds) {
     const { diskBytes, processorUs, memoryMb } = await benchSizing(kind, Number(values.count));
-    rows.push([kind, ...[diskBytes, processorUs, memoryMb].map(formatFigure)]);
+    rows.push([kind, ...[diskBytes, processorUs, memoryMb].map(formatMeasurement)]);
   }
   console.log(markdownTable(rows));
 }

@@ -26,14 +26,14 @@ import { Store } from "../src/store/store.ts";
 const valueBytes = 150;
 const nsPerMs = 1_000_000;
 
-export interface StoreFigure {
+export interface StoreMeasurement {
   readonly name: string;
   readonly rowsPerSecond: number;
   readonly note: string;
 }
 
 export interface StoreBenchResult {
-  readonly figures: readonly StoreFigure[];
+  readonly figures: readonly StoreMeasurement[];
   readonly bytesOnDisk: number;
   readonly bytesUsed: number;
   readonly hash: string;
@@ -41,7 +41,7 @@ export interface StoreBenchResult {
 
 /** Runs every workload with `rowCount` rows. */
 export async function benchStore(rowCount: number): Promise<StoreBenchResult> {
-  const figures: StoreFigure[] = [];
+  const figures: StoreMeasurement[] = [];
   const ordered = Array.from({ length: rowCount }, (_, n) => keyOf(0, n));
   const random = ordered.map((_, n) => keyOf(Math.imul(n, 2_654_435_761) >>> 0, n));
   const measure = (name: string, count: number, run: () => void): void => {
@@ -125,7 +125,11 @@ function measureReads(
   });
 }
 
-async function flushed(name: string, store: Store, keys: readonly Key[]): Promise<StoreFigure> {
+async function flushed(
+  name: string,
+  store: Store,
+  keys: readonly Key[],
+): Promise<StoreMeasurement> {
   const index = logIndex(store.appliedIndex + 1);
   for (const key of keys) store.put(key, Buffer.alloc(valueBytes, key));
   store.freeze(index);

@@ -19,7 +19,7 @@ import { cpuMs } from "./support/process-usage.ts";
 
 const PAUSE_MS = 50;
 /** The time to wait for rows that are still in flight after the last write is acknowledged. */
-const PATIENCE_MS = 5000;
+const DELIVERY_TIMEOUT_MS = 5000;
 
 export interface StreamsResult {
   readonly p50Ms: number;
@@ -77,7 +77,7 @@ async function measure(
     await sleep(PAUSE_MS);
   }
   const expected = isShared ? streams : 1;
-  const deadline = performance.now() + PATIENCE_MS;
+  const deadline = performance.now() + DELIVERY_TIMEOUT_MS;
   while (took.length < expected * writes && performance.now() < deadline) await sleep(10);
   const used = cpuMs(server.pid) - before;
   for (const each of open) each.destroy();

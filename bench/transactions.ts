@@ -12,13 +12,13 @@
  */
 import { parseArgs } from "node:util";
 import { withServer } from "./support/cronosdb.ts";
-import { formatFigure, medianFigures } from "./support/figures.ts";
-import type { Figures } from "./support/figures.ts";
-import { formatMachine, machine } from "./support/machine.ts";
+import { formatMeasurement, medianMeasurements } from "./support/figures.ts";
+import type { Measurements } from "./support/figures.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
 import { withPostgres } from "./support/postgres.ts";
 import type { Postgres } from "./support/postgres.ts";
 import { withRedis } from "./support/redis.ts";
-import { RespClient, encode } from "./support/resp-load.ts";
+import { RespClient, encodeRespCommand } from "./support/resp-load.ts";
 import type { Dialect } from "./support/resp-load.ts";
 import { markdownTable } from "./support/results.ts";
 
@@ -32,13 +32,13 @@ interface Load {
 }
 
 /** Runs transfers for `durationMs`. Throws if the total balance has changed. */
-export async function transfer(load: Load, dialect: Dialect): Promise<Figures> {
+export async function measureTransfers(load: Load, dialect: Dialect): Promise<Measurements> {
   const connect = (): Promise<RespClient> => RespClient.connect(load.port);
   const all = await Promise.all(Array.from({ length: clients }, connect));
   const [first] = all;
   if (first === undefined) throw new Error("There must be a client");
   const names = Array.from({ length: accounts }, (_, number) => `account:${number}`);
-  for (const name of names) await first.call(encode("SET", name, String(startBalance)));
+  for (const name of names) await first.call(encodeRespCommand("SET", name, String(startBalance)));
   const counts = { done: 0, tries: 0, triesMax: 0 };
   const start = performance.now();
   const run = async (client: RespClient): Promise<void> => {
@@ -54,7 +54,7 @@ export async function transfer(load: Load, dialect: Dialect): Promise<Figures> {
   await Promise.all(all.map(run));
   const seconds = (performance.now() - start) / 1000;
   let sum = 0;
-  for (const name of names) sum += balance(await first.call(encode("GET", name)));
+  for (const name of names) sum += balance(await first.call(encodeRespCommand("GET", name)));
   for (const client of all) client.close();
   if (sum !== accounts * startBalance) throw new Error(`The accounts have ${sum} together`);
   return {
@@ -70,13 +70,13 @@ async function transferOnce(
   [from, to]: readonly [string, string],
 ): Promise<boolean> {
   const isRedis = dialect === "redis";
-  await client.call(isRedis ? encode("WATCH", from, to) : encode("BEGIN"));
-  const a = await client.call(encode("GET", from));
-  const b = await client.call(encode("GET", to));
-  if (isRedis) await client.call(encode("MULTI"));
-  await client.call(encode("SET", from, String(balance(a) - 1)));
-  await client.call(encode("SET", to, String(balance(b) + 1)));
-  const answer = await client.call(encode(isRedis ? "EXEC" : "COMMIT"));
+  await client.call(isRedis ? encodeRespCommand("WATCH", from, to) : encodeRespCommand("BEGIN"));
+  const a = await client.call(encodeRespCommand("GET", from));
+  const b = await client.call(encodeRespCommand("GET", to));
+  if (isRedis) await client.call(encodeRespCommand("MULTI"));
+  await client.call(encodeRespCommand("SET", from, String(balance(a) - 1)));
+  await client.call(encodeRespCommand("SET", to, String(balance(b) + 1)));
+  const answer = await client.call(encodeRespCommand(isRedis ? "EXEC" : "COMMIT"));
   if (answer.startsWith("-NOT_COMMITTED") || answer.startsWith("*-1")) return false;
   if (answer.startsWith("-")) throw new Error(answer);
   return true;
@@ -108,7 +108,7 @@ UPDATE accounts SET balance = balance + 1 WHERE id = :b;
 COMMIT;
 `;
 
-async function transferInPostgres(server: Postgres, durationMs: number): Promise<Figures> {
+async function transferInPostgres(server: Postgres, durationMs: number): Promise<Measurements> {
   server.run("DROP TABLE IF EXISTS accounts");
   server.run("CREATE TABLE accounts (id int PRIMARY KEY, balance int NOT NULL)");
   const rows = `SELECT n, ${startBalance} FROM generate_series(1, ${accounts}) n`;
@@ -132,28 +132,28 @@ export async function benchTransactions(options: {
   readonly durationMs: number;
 }): Promise<string> {
   const { runs, durationMs } = options;
-  const figures = new Map<string, Figures[]>(sides.map((side) => [side, []]));
-  const add = (side: (typeof sides)[number], result: Figures): unknown => {
+  const figures = new Map<string, Measurements[]>(sides.map((side) => [side, []]));
+  const add = (side: (typeof sides)[number], result: Measurements): unknown => {
     return figures.get(side)?.push(result);
   };
   for (let run = 0; run < runs; run++) {
     await withServer(async ({ ready }) => {
       const load = { port: Number(ready.resp?.split(":").at(-1)), durationMs };
-      add("CronosDB, BEGIN", await transfer(load, "cronosdb"));
-      add("CronosDB, WATCH", await transfer(load, "redis"));
+      add("CronosDB, BEGIN", await measureTransfers(load, "cronosdb"));
+      add("CronosDB, WATCH", await measureTransfers(load, "redis"));
     });
     await withRedis("always", async (port) => {
-      add("Redis, WATCH", await transfer({ port, durationMs }, "redis"));
+      add("Redis, WATCH", await measureTransfers({ port, durationMs }, "redis"));
     });
     await withPostgres(async (server) => {
       add("PostgreSQL", await transferInPostgres(server, durationMs));
     });
   }
   const rows = Array.from(figures, ([side, results]) => {
-    const { perSecond = 0, tries = 0, triesMax } = medianFigures(results);
+    const { perSecond = 0, tries = 0, triesMax } = medianMeasurements(results);
     if (results.length === 0) return [side, "not installed", "", ""];
-    const most = triesMax === undefined ? "" : formatFigure(triesMax);
-    return [side, formatFigure(perSecond), tries.toFixed(2), most];
+    const most = triesMax === undefined ? "" : formatMeasurement(triesMax);
+    return [side, formatMeasurement(perSecond), tries.toFixed(2), most];
   });
   return markdownTable([["", "transfers/s", "tries each", "most tries"], ...rows]);
 }
@@ -167,6 +167,6 @@ if (process.argv[1] === import.meta.filename) {
   });
   const runs = Number(values.runs);
   const durationMs = Number(values.seconds) * 1000;
-  console.log(`${formatMachine(machine())}; medians of ${runs}\n`);
+  console.log(`${formatMachine(describeMachine())}; medians of ${runs}\n`);
   console.log(await benchTransactions({ runs, durationMs }));
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { engineNames, isInstalled } from "./support/metrics-engines.ts";
 import { lineBodies, rowCount } from "./support/tsbs-data.ts";
-import { formatTsbs, tsbs } from "./tsbs.ts";
+import { formatTsbs, benchTsbs } from "./tsbs.ts";
 
 const shape = { hosts: 3, hours: 1, seed: 1 };
 
@@ -16,9 +16,9 @@ test("lineBodies() yields a row per host every ten seconds, in bodies of the giv
   assert.match(lines[4] ?? "", new RegExp(`^${tags} ${fields} 1451606410000000000$`));
 });
 
-test("tsbs() writes all data and runs every query type on each engine", async () => {
+test("benchTsbs() writes all data and runs every query type on each engine", async () => {
   const engines = engineNames.filter(isInstalled);
-  const result = await tsbs({ engines, shape, queries: 1, settle: false });
+  const result = await benchTsbs({ engines, shape, queries: 1, settle: false });
   assert.deepEqual(Object.keys(result.writes), engines);
   assert.equal(Object.keys(result.queries.cronosdb ?? {}).length, 15);
   assert.equal(Object.values(result.early.cronosdb ?? {}).filter((ms) => ms > 0).length, 15);

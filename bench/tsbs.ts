@@ -21,9 +21,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { SeededRandom } from "../src/ports/seeded-random.ts";
 import { withDirectory } from "./support/cronosdb.ts";
-import { formatFigure } from "./support/figures.ts";
-import type { Figures } from "./support/figures.ts";
-import { formatMachine, machine } from "./support/machine.ts";
+import { formatMeasurement } from "./support/figures.ts";
+import type { Measurements } from "./support/figures.ts";
+import { formatMachine, describeMachine } from "./support/machine.ts";
 import { engineNames, isInstalled, withEngine } from "./support/metrics-engines.ts";
 import type { EngineName, MetricsEngine } from "./support/metrics-engines.ts";
 import { cpuMs, rssMb } from "./support/process-usage.ts";
@@ -51,15 +51,15 @@ export interface TsbsOptions {
 
 export interface TsbsResult {
   readonly shape: TsbsShape;
-  readonly writes: Readonly<Partial<Record<EngineName, Figures>>>;
+  readonly writes: Readonly<Partial<Record<EngineName, Measurements>>>;
   readonly early: QueryTimes;
   /** The query times after warm-up. */
   readonly queries: QueryTimes;
 }
 
-export function tsbs(options: TsbsOptions): Promise<TsbsResult> {
+export function benchTsbs(options: TsbsOptions): Promise<TsbsResult> {
   const { shape, engines } = options;
-  const writes: Partial<Record<EngineName, Figures>> = {};
+  const writes: Partial<Record<EngineName, Measurements>> = {};
   return withDirectory((directory) => {
     // Generate the data in advance, so that the generator does not compete with the server for CPU.
     const files = Array.from(lineBodies(shape, LINES_PER_BODY), (body, number) => {
@@ -86,7 +86,7 @@ async function load(
   engine: MetricsEngine,
   files: readonly string[],
   { shape, settle }: TsbsOptions,
-): Promise<Figures> {
+): Promise<Measurements> {
   const idleMb = rssMb(engine.pid);
   const values = rowCount(shape) * cpuFields.length;
   const unsent = files.values();
@@ -172,8 +172,8 @@ const writeRows: readonly { readonly what: string; readonly figure: string }[] =
 export function formatTsbs({ writes, early, queries }: TsbsResult): string {
   const wrote = Object.keys(writes) as EngineName[];
   const asked = Object.keys(queries) as EngineName[];
-  const cell = (figures: Figures | undefined, name: string): string =>
-    formatFigure(figures?.[name] ?? 0);
+  const cell = (figures: Measurements | undefined, name: string): string =>
+    formatMeasurement(figures?.[name] ?? 0);
   const writeTable = [
     ["", ...wrote],
     ...writeRows.map(({ what, figure }) => [
@@ -184,7 +184,7 @@ export function formatTsbs({ writes, early, queries }: TsbsResult): string {
   if (asked.length === 0) return markdownTable(writeTable);
   const compared = asked.includes("cronosdb") && asked.includes("influxdb");
   const ratio = (times: QueryTimes, type: string): string =>
-    formatFigure((times.cronosdb?.[type] ?? 0) / (times.influxdb?.[type] ?? 1));
+    formatMeasurement((times.cronosdb?.[type] ?? 0) / (times.influxdb?.[type] ?? 1));
   const titles = (phase: string): string[] =>
     [...asked, ...(compared ? ["ratio"] : [])].map((name) => `${name}, ${phase}`);
   const cells = (times: QueryTimes, type: string): string[] => [
@@ -213,9 +213,9 @@ if (process.argv[1] === import.meta.filename) {
   const wanted = values.only.split(",");
   const engines = engineNames.filter((name) => wanted.includes(name) && isInstalled(name));
   const shape = { hosts: Number(values.hosts), hours: Number(values.hours), seed: 123 };
-  const where = machine();
+  const where = describeMachine();
   const settle = !values["no-settle"];
-  const result = await tsbs({ engines, shape, queries: Number(values.queries), settle });
+  const result = await benchTsbs({ engines, shape, queries: Number(values.queries), settle });
   console.log(`${formatMachine(where)}; ${shape.hosts} hosts, ${shape.hours} h\n`);
   console.log(formatTsbs(result));
   if (shape.hours >= 24) recordResult("tsbs", { machine: where, ...result });

@@ -18,9 +18,9 @@ import { open } from "../src/index.ts";
 import type { Database, Point, SeriesApi } from "../src/index.ts";
 
 /** The maximum acceptable length of a tick. */
-const turnMsMax = 50;
+const tickMsMax = 50;
 
-export interface Turns {
+export interface EventLoopStallResult {
   readonly name: string;
   readonly longestMs: number;
   readonly tookMs: number;
@@ -104,7 +104,10 @@ const cases: readonly Case[] = [
 ];
 
 /** Runs the cases whose names contain a string in `only`, plus the cases that create the data. */
-export async function benchTurns(size: number, only: readonly string[] = []): Promise<Turns[]> {
+export async function benchEventLoopStalls(
+  size: number,
+  only: readonly string[] = [],
+): Promise<EventLoopStallResult[]> {
   const directory = mkdtempSync(join(tmpdir(), "cronosdb-turns-"));
   const db = await open(directory);
   try {
@@ -114,11 +117,11 @@ export async function benchTurns(size: number, only: readonly string[] = []): Pr
     const points = pointsOf(size, now);
     const lines = linesOf(size, now);
     const data: Data = { db, series, size, now, points, lines };
-    const found: Turns[] = [];
+    const found: EventLoopStallResult[] = [];
     for (const [name, run] of cases) {
       const isMaking = /^points|set$|publish$/.test(name);
       const isWanted = only.length === 0 || only.some((text) => name.includes(text));
-      if (isMaking || isWanted) found.push({ name, ...(await longestTurn(() => run(data))) });
+      if (isMaking || isWanted) found.push({ name, ...(await longestTick(() => run(data))) });
       if (name === "points as text") Object.assign(data, { points: [], lines: "" });
     }
     return found;
@@ -128,7 +131,9 @@ export async function benchTurns(size: number, only: readonly string[] = []): Pr
   }
 }
 
-async function longestTurn(run: () => Promise<unknown>): Promise<Omit<Turns, "name">> {
+async function longestTick(
+  run: () => Promise<unknown>,
+): Promise<Omit<EventLoopStallResult, "name">> {
   let longestMs = 0;
   let isDone = false;
   const start = performance.now();
@@ -200,13 +205,13 @@ async function main(): Promise<void> {
       only: { type: "string", multiple: true },
     },
   });
-  const found = await benchTurns(Number(values.size), values.only);
+  const found = await benchEventLoopStalls(Number(values.size), values.only);
   for (const { name, longestMs, tookMs } of found) {
-    const mark = longestMs > turnMsMax ? "  ← too long" : "";
+    const mark = longestMs > tickMsMax ? "  ← too long" : "";
     const figures = `${longestMs.toFixed(0).padStart(6)} ms of ${tookMs.toFixed(0).padStart(6)}`;
     process.stdout.write(`${figures}  ${name}${mark}\n`);
   }
-  process.exitCode = found.every(({ longestMs }) => longestMs <= turnMsMax) ? 0 : 1;
+  process.exitCode = found.every(({ longestMs }) => longestMs <= tickMsMax) ? 0 : 1;
 }
 
 if (process.argv[1] === import.meta.filename) await main();

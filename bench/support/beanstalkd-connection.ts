@@ -26,7 +26,7 @@ export interface ReservedJob {
 }
 
 /** A reply: the words of its status line, and the job body if it has one. */
-interface Answer {
+interface Reply {
   readonly words: readonly string[];
   readonly body: string;
 }
@@ -35,7 +35,7 @@ interface Waiting {
   /** The accepted first words of the reply. Any other reply is an error. */
   readonly expected: readonly string[];
   readonly command: string;
-  resolve(answer: Answer): void;
+  resolve(answer: Reply): void;
   reject(error: Error): void;
 }
 
@@ -63,18 +63,18 @@ export class BeanstalkdConnection {
 
   /** Selects the tube that this connection puts jobs into. */
   async use(tube: string): Promise<void> {
-    await this.#ask(`use ${tube}`, ["USING"]);
+    await this.#send(`use ${tube}`, ["USING"]);
   }
 
   /** Adds a tube that this connection reserves jobs from. */
   async watch(tube: string): Promise<void> {
-    await this.#ask(`watch ${tube}`, ["WATCHING"]);
+    await this.#send(`watch ${tube}`, ["WATCHING"]);
   }
 
   /** Stores a job that becomes ready after `delaySeconds`, and returns its id. */
   async put(body: string, delaySeconds: number): Promise<string> {
     const head = `put ${priority} ${delaySeconds} ${timeToRun} ${Buffer.byteLength(body)}`;
-    const { words } = await this.#ask(head, ["INSERTED"], body + lineEnd);
+    const { words } = await this.#send(head, ["INSERTED"], body + lineEnd);
     return words[1] ?? "";
   }
 
@@ -82,13 +82,13 @@ export class BeanstalkdConnection {
   async reserve(timeoutSeconds?: number): Promise<ReservedJob | undefined> {
     const timed = `reserve-with-timeout ${timeoutSeconds}`;
     const command = timeoutSeconds === undefined ? "reserve" : timed;
-    const { words, body } = await this.#ask(command, ["RESERVED", "TIMED_OUT"]);
+    const { words, body } = await this.#send(command, ["RESERVED", "TIMED_OUT"]);
     return words[0] === "RESERVED" ? { id: words[1] ?? "", body } : undefined;
   }
 
   /** Deletes a finished job. */
   async delete(id: string): Promise<void> {
-    await this.#ask(`delete ${id}`, ["DELETED"]);
+    await this.#send(`delete ${id}`, ["DELETED"]);
   }
 
   /** Waits for the pending replies, then disconnects. */
@@ -98,7 +98,7 @@ export class BeanstalkdConnection {
     await this.#closed;
   }
 
-  #ask(command: string, expected: readonly string[], body = ""): Promise<Answer> {
+  #send(command: string, expected: readonly string[], body = ""): Promise<Reply> {
     return new Promise((resolve, reject) => {
       if (!this.#socket.writable) return reject(new Error(`${command}: disconnected`));
       this.#waiting.push({ expected, command, resolve, reject });
@@ -121,13 +121,13 @@ export class BeanstalkdConnection {
       const bodyAt = end + lineEnd.length;
       const bodyEnd = bodyAt + (words[0] === "RESERVED" ? Number(words[2]) : -lineEnd.length);
       if (bodyEnd + lineEnd.length > bytes.length) break;
-      this.#answer({ words, body: bytes.toString("utf8", bodyAt, bodyEnd) });
+      this.#handleReply({ words, body: bytes.toString("utf8", bodyAt, bodyEnd) });
       at = bodyEnd + lineEnd.length;
     }
     this.#received = bytes.subarray(at);
   }
 
-  #answer(answer: Answer): void {
+  #handleReply(answer: Reply): void {
     const waiting = this.#waiting.shift();
     if (waiting === undefined) return;
     const { expected, command } = waiting;

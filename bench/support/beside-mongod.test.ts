@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { requireServer } from "../../test/support/real-server.ts";
-import { besideMongod } from "./beside-mongod.ts";
+import { compareWithMongod } from "./beside-mongod.ts";
 
-test("besideMongod() has a row for each load", async (t) => {
+test("compareWithMongod() has a row for each load", async (t) => {
   if (requireServer(t, "mongod") === undefined) return;
-  const rows = ((await besideMongod(200)) ?? "").split("\n").slice(2);
+  const rows = ((await compareWithMongod(200)) ?? "").split("\n").slice(2);
   assert.equal(rows.length, 6);
   for (const row of rows) assert.match(row, /^\| [^|]+ \| \d[\d.,]* \| \d[\d.,]* \|/);
 });

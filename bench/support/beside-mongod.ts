@@ -9,9 +9,9 @@ import { withMongod } from "../../test/support/mongod.ts";
 import { findServer } from "../../test/support/real-server.ts";
 import { thisCheckout } from "./checkout.ts";
 import { withServer } from "./cronosdb.ts";
-import { documentCount, documentNumber } from "./document-load.ts";
-import { formatFigure } from "./figures.ts";
-import { messageOf, MongoClient } from "./mongo-load.ts";
+import { documentCount, sampleDocument } from "./document-load.ts";
+import { formatMeasurement } from "./figures.ts";
+import { encodeOpMsg, MongoClient } from "./mongo-load.ts";
 import { cpuMs } from "./process-usage.ts";
 import { markdownTable } from "./results.ts";
 
@@ -38,7 +38,7 @@ const loads: readonly Load[] = [
   { what: "read one by an indexed field", command: (n) => find({ email: email(n) }) },
   {
     what: "the same with a second condition",
-    command: (n) => find({ email: email(n), status: documentNumber(n)["status"] }),
+    command: (n) => find({ email: email(n), status: sampleDocument(n)["status"] }),
   },
   {
     what: "the same with a second indexed condition",
@@ -51,7 +51,7 @@ const loads: readonly Load[] = [
   { what: "scan, per document", command: () => find({ name: "nobody" }), documents: documentCount },
   {
     what: "insert one",
-    command: (n) => ({ insert: "new", documents: [documentNumber(n)], writeConcern }),
+    command: (n) => ({ insert: "new", documents: [sampleDocument(n)], writeConcern }),
   },
 ];
 
@@ -61,7 +61,7 @@ interface Server {
 }
 
 function encoded(command: Command): Buffer {
-  return messageOf(encodeDocument(documentOf({ ...command, $db: "bench" })));
+  return encodeOpMsg(encodeDocument(documentOf({ ...command, $db: "bench" })));
 }
 
 async function fill({ port }: Server): Promise<void> {
@@ -69,7 +69,7 @@ async function fill({ port }: Server): Promise<void> {
   const indexes = ["email", "rank"].map((name) => ({ name, key: { [name]: 1 } }));
   await client.call(encoded({ createIndexes: "people", indexes }));
   for (let at = 0; at < documentCount; at += 500) {
-    const documents = Array.from({ length: 500 }, (_, each) => documentNumber(at + each));
+    const documents = Array.from({ length: 500 }, (_, each) => sampleDocument(at + each));
     await client.call(encoded({ insert: "people", documents }));
   }
   client.close();
@@ -115,13 +115,13 @@ async function compare(servers: readonly Server[], durationMs: number): Promise<
     const [own = 0, other = 0] = (totals[at] ?? []).map(
       (cost) => (1_000 * cost.cpuMs) / cost.count,
     );
-    return [what, formatFigure(own), formatFigure(other), (own / other).toFixed(2)];
+    return [what, formatMeasurement(own), formatMeasurement(other), (own / other).toFixed(2)];
   });
   return markdownTable([["processor time, µs", "CronosDB", "mongod", "ratio"], ...rows]);
 }
 
 /** Returns the comparison as a Markdown table, or undefined if mongod is not installed. */
-export async function besideMongod(durationMs: number): Promise<string | undefined> {
+export async function compareWithMongod(durationMs: number): Promise<string | undefined> {
   const program = findServer("mongod");
   if (program === undefined) return undefined;
   return withMongod(program, (mongod) =>

@@ -1,11 +1,11 @@
 /** Runs and formats the comparison with BullMQ for one job per call (single-jobs.ts). */
-import { formatFigure, medianFigures } from "./figures.ts";
-import type { Figures } from "./figures.ts";
+import { formatMeasurement, medianMeasurements } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 import { markdownTable } from "./results.ts";
 import { measureSingleJobs } from "./single-jobs.ts";
-import type { SingleLoad, SingleSystem } from "./single-jobs.ts";
+import type { SingleJobLoad, SingleJobSystem } from "./single-jobs.ts";
 
-const titles: Readonly<Record<SingleLoad, string>> = {
+const titles: Readonly<Record<SingleJobLoad, string>> = {
   publish1: "`await publish()`, 1 caller, jobs/s",
   publish50: "`await publish()`, 50 callers, jobs/s",
   work1: "`work()`, concurrency 1, jobs/s",
@@ -13,30 +13,30 @@ const titles: Readonly<Record<SingleLoad, string>> = {
   idle: "publish to handler, idle, median ms",
 };
 
-export type SingleComparison = readonly ({ readonly load: SingleLoad } & Readonly<
-  Record<SingleSystem, Figures>
+export type SingleJobComparison = readonly ({ readonly load: SingleJobLoad } & Readonly<
+  Record<SingleJobSystem, Measurements>
 >)[];
 
 /** Measures both systems alternately, so that machine noise affects them equally. */
-export async function compareSingle(options: {
+export async function compareSingleJobs(options: {
   readonly runs: number;
   readonly scale: number;
-}): Promise<SingleComparison> {
-  const rows: SingleComparison[number][] = [];
-  for (const load of Object.keys(titles) as SingleLoad[]) {
+}): Promise<SingleJobComparison> {
+  const rows: SingleJobComparison[number][] = [];
+  for (const load of Object.keys(titles) as SingleJobLoad[]) {
     const how = { load, scale: options.scale };
-    const ours: Figures[] = [];
-    const theirs: Figures[] = [];
+    const ours: Measurements[] = [];
+    const theirs: Measurements[] = [];
     for (let run = 0; run < options.runs; run++) {
       ours.push(await measureSingleJobs("cronosdb", how));
       theirs.push(await measureSingleJobs("always", how));
     }
-    rows.push({ load, cronosdb: medianFigures(ours), always: medianFigures(theirs) });
+    rows.push({ load, cronosdb: medianMeasurements(ours), always: medianMeasurements(theirs) });
   }
   return rows;
 }
 
-export function formatSingle(rows: SingleComparison): string {
+export function formatSingleJobComparison(rows: SingleJobComparison): string {
   const times = ["CronosDB, µs of processor", "BullMQ, µs of processor"];
   const head = ["one job per call", "CronosDB", "BullMQ", "ratio", ...times, "handled twice"];
   const body = rows.map(({ load, cronosdb, always }) => {
@@ -45,11 +45,11 @@ export function formatSingle(rows: SingleComparison): string {
     const theirs = always[figure] ?? 0;
     const wrong = (cronosdb["wrong"] ?? 0) + (always["wrong"] ?? 0);
     const figures = [ours, theirs, ours / theirs, micros(cronosdb), micros(always), wrong];
-    return [titles[load], ...figures.map((each) => formatFigure(each))];
+    return [titles[load], ...figures.map((each) => formatMeasurement(each))];
   });
   return markdownTable([head, ...body]);
 }
 
-function micros({ clientMicros = 0, serverMicros = 0 }: Figures): number {
+function micros({ clientMicros = 0, serverMicros = 0 }: Measurements): number {
   return clientMicros + serverMicros;
 }

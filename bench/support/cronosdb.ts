@@ -11,7 +11,7 @@ import type { BenchResult } from "../../src/cli/bench/bench-result.ts";
 import type { BenchServerAddresses } from "../../src/cli/bench/own-server.ts";
 import { ServerProcess, runCommand } from "../../test/support/server-process.ts";
 import { serverProgram, thisCheckout } from "./checkout.ts";
-import type { Figures } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 
 /** The options of a load profile that a benchmark may override. */
 export type LoadOverrides = Partial<
@@ -68,14 +68,14 @@ export function addressesOf({ ready }: ServerProcess): BenchServerAddresses {
 }
 
 /** A server under load, which may be standalone or a cluster node. */
-export interface LoadedServer {
+export interface ServerUnderLoad {
   readonly pid: number;
   readonly ready: { readonly grpc: string | null; readonly resp: string | null };
 }
 
 /** Runs `cronosdb bench` against a server. The result counts lost and duplicated events. */
 export async function runLoad(
-  server: LoadedServer,
+  server: ServerUnderLoad,
   profile: BenchProfile,
   overrides: LoadOverrides,
 ): Promise<BenchResult> {
@@ -94,14 +94,18 @@ export function measureLoad(
   profile: BenchProfile,
   overrides: LoadOverrides,
   checkout = thisCheckout,
-): Promise<Figures> {
-  const run = async (server: ServerProcess): Promise<Figures> =>
-    loadFigures(await runLoad(server, profile, overrides));
+): Promise<Measurements> {
+  const run = async (server: ServerProcess): Promise<Measurements> =>
+    summarizeBenchResult(await runLoad(server, profile, overrides));
   return withServer(run, checkout);
 }
 
 /** Extracts the values that the tables show from a benchmark result. */
-export function loadFigures({ published, delivered, ...result }: BenchResult): Figures {
+export function summarizeBenchResult({
+  published,
+  delivered,
+  ...result
+}: BenchResult): Measurements {
   const { ackRefused } = delivered;
   const failed = published.refused + published.failures + ackRefused;
   return {

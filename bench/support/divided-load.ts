@@ -9,9 +9,9 @@ import { connect } from "../../src/client/connect.ts";
 import { documentOf } from "../../test/support/documents-fixture.ts";
 import { MongoSocket, opMsg } from "../../test/support/mongo-fixture.ts";
 import type { ServerProcess } from "../../test/support/server-process.ts";
-import type { Figures } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 import { cpuMs } from "./process-usage.ts";
-import type { SpreadLoad } from "./spread-load.ts";
+import type { ShardedLoadOptions } from "./spread-load.ts";
 
 const CONNECTIONS = 128;
 const BATCH = 100;
@@ -35,7 +35,10 @@ interface Work {
 /**
  * Measures documents and queries per second. "Busiest" rates use the busiest process's CPU time.
  */
-export async function dividedLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
+export async function dividedBucketLoad(
+  server: ServerProcess,
+  load: ShardedLoadOptions,
+): Promise<Measurements> {
   const port = Number(must(server.ready.mongo).split(":").at(-1));
   const sockets = Array.from({ length: CONNECTIONS }, () => new MongoSocket(port));
   const db = await connect(must(server.ready.grpc));

@@ -1,13 +1,13 @@
 /** The workloads of the document benchmark, as RESP commands, SQL and MongoDB messages. */
 import { encodeDocument } from "../../src/bson/write.ts";
 import type { BsonDocument, BsonValue } from "../../src/bson/types.ts";
-import { messageOf } from "./mongo-load.ts";
-import { encode } from "./resp-load.ts";
+import { encodeOpMsg } from "./mongo-load.ts";
+import { encodeRespCommand } from "./resp-load.ts";
 
 export const documentCount = 50_000;
 
 /** Returns the sample document with the given number, which has about 400 bytes. */
-export function documentNumber(number: number): Readonly<Record<string, unknown>> {
+export function sampleDocument(number: number): Readonly<Record<string, unknown>> {
   return {
     email: `user${number}@example.com`,
     name: `User number ${number}`,
@@ -42,11 +42,12 @@ export interface DocumentLoad {
 let inserted = documentCount;
 
 function insert(count: number): string {
-  const documents = Array.from({ length: count }, () => json(documentNumber(inserted++)));
-  return encode("BUCKET.INSERT", "new", "DOCS", ...documents);
+  const documents = Array.from({ length: count }, () => json(sampleDocument(inserted++)));
+  return encodeRespCommand("BUCKET.INSERT", "new", "DOCS", ...documents);
 }
 
-const query = (...words: readonly string[]): string => encode("BUCKET.QUERY", "people", ...words);
+const query = (...words: readonly string[]): string =>
+  encodeRespCommand("BUCKET.QUERY", "people", ...words);
 const row = (of: string): string => {
   return `jsonb_build_object('email', 'user' || ${of} || '@example.com',
     'name', 'User number ' || ${of}, 'rank', ${of}, 'city', 'City ' || ${of} % 500,
@@ -104,15 +105,20 @@ INSERT INTO new (doc) SELECT ${row("(:n::int + i)")} FROM generate_series(1, 100
 export const documentLoads: readonly DocumentLoad[] = Object.values(loads);
 
 /** Returns a random command: 70 % queries, 15 % inserts, 10 % updates and 5 % deletes. */
-export function mixed(): string {
+export function mixedWorkloadCommand(): string {
   const dice = Math.random();
   if (dice < 0.7) return loads.point.resp();
   if (dice < 0.85) return loads.insert.resp();
   const filter = json({ email: `user${any()}@example.com` });
   if (dice < 0.95) {
-    return encode("BUCKET.UPDATE", "people", filter, json({ $set: { status: `s${any(100)}` } }));
+    return encodeRespCommand(
+      "BUCKET.UPDATE",
+      "people",
+      filter,
+      json({ $set: { status: `s${any(100)}` } }),
+    );
   }
-  return encode("BUCKET.DELETE", "new", json({ email: `user${any()}@example.com` }));
+  return encodeRespCommand("BUCKET.DELETE", "new", json({ email: `user${any()}@example.com` }));
 }
 
 export const mixedSql: readonly (readonly [weight: number, sql: string])[] = [
@@ -138,7 +144,7 @@ CREATE INDEX ON new ((doc->>'email'));
 ANALYZE;`;
 
 /** Returns a MongoDB message that finds a random document by an indexed field. */
-export function findMessage(): Buffer {
+export function mongoFindMessage(): Buffer {
   const filter: BsonDocument = new Map([["email", `user${any()}@example.com`]]);
   const command = new Map<string, BsonValue>([
     ["find", "people"],
@@ -147,5 +153,5 @@ export function findMessage(): Buffer {
     ["singleBatch", true],
     ["$db", "global"],
   ]);
-  return messageOf(encodeDocument(command));
+  return encodeOpMsg(encodeDocument(command));
 }

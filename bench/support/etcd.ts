@@ -19,7 +19,7 @@ import type { requestCallback } from "@grpc/grpc-js";
 import { ProtobufReader, encodeBytesField, encodeVarintField } from "../../src/base/protobuf.ts";
 import { findServer, freePort } from "../../test/support/real-server.ts";
 import { withDirectory } from "./cronosdb.ts";
-import type { Figures } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 import { valueBytes } from "./redis-benchmark.ts";
 
 const keys = 1_000_000;
@@ -124,7 +124,7 @@ function callOf(grpc: readonly Client[]): Call {
 export async function etcdPuts(
   call: Call,
   { clients, durationMs }: { readonly clients: number; readonly durationMs: number },
-): Promise<Figures> {
+): Promise<Measurements> {
   let puts = 0;
   const seconds = await inLoops(clients, durationMs, async () => {
     await put(call, `key:${Math.floor(Math.random() * keys)}`);
@@ -137,7 +137,7 @@ export async function etcdPuts(
 export async function etcdTransactions(
   call: Call,
   { clients, durationMs }: { readonly clients: number; readonly durationMs: number },
-): Promise<Figures> {
+): Promise<Measurements> {
   const counts = { committed: 0, conflicts: 0 };
   const seconds = await inLoops(clients, durationMs, async (client) => {
     const pair = [0, 1].map(() => `tx:${client}:${Math.floor(Math.random() * (keys / clients))}`);

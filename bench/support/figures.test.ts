@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatFigure, median, medianFigures } from "./figures.ts";
+import { formatMeasurement, median, medianMeasurements } from "./figures.ts";
 
 test("median() returns the middle value or the mean of the two middle values", () => {
   assert.equal(median([3, 1, 2]), 2);
@@ -8,16 +8,16 @@ test("median() returns the middle value or the mean of the two middle values", (
   assert.equal(median([]), 0);
 });
 
-test("medianFigures() takes the median of each metric separately", () => {
+test("medianMeasurements() takes the median of each metric separately", () => {
   const runs = [
     { a: 1, b: 30 },
     { a: 3, b: 10 },
     { a: 2, b: 20 },
   ];
-  assert.deepEqual(medianFigures(runs), { a: 2, b: 20 });
+  assert.deepEqual(medianMeasurements(runs), { a: 2, b: 20 });
 });
 
-test("formatFigure() shows three digits", () => {
-  const shown = [128_456, 1_234, 74.26, 0.9149, 0].map(formatFigure);
+test("formatMeasurement() shows three digits", () => {
+  const shown = [128_456, 1_234, 74.26, 0.9149, 0].map(formatMeasurement);
   assert.deepEqual(shown, ["128,000", "1,230", "74.3", "0.915", "0"]);
 });

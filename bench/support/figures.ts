@@ -1,9 +1,9 @@
 /** Aggregates and formats the named values that a benchmark measures. */
 
-export type Figures = Readonly<Record<string, number>>;
+export type Measurements = Readonly<Record<string, number>>;
 
 /** Returns the median of each metric across the runs. */
-export function medianFigures(runs: readonly Figures[]): Figures {
+export function medianMeasurements(runs: readonly Measurements[]): Measurements {
   const names = Object.keys(runs[0] ?? {});
   return Object.fromEntries(names.map((name) => [name, median(runs.map((run) => run[name] ?? 0))]));
 }
@@ -18,7 +18,7 @@ export function median(values: readonly number[]): number {
 }
 
 /** Formats a number with three significant digits, for example 128,000, 74.2 or 0.91. */
-export function formatFigure(value: number): string {
+export function formatMeasurement(value: number): string {
   if (value >= 1000) return Number(value.toPrecision(3)).toLocaleString("en-US");
   return String(Number(value.toPrecision(3)));
 }

@@ -17,7 +17,10 @@ const WRITERS = 4;
 export const dataKinds = ["events", "keys", "documents", "points"] as const;
 export type DataKind = (typeof dataKinds)[number];
 
-export const fills: Record<DataKind, (server: ServerProcess, count: number) => Promise<void>> = {
+export const dataLoaders: Record<
+  DataKind,
+  (server: ServerProcess, count: number) => Promise<void>
+> = {
   /** Publishes pending events with 256 bytes and three tags. */
   async events(server, count) {
     const db = await connect(server.ready.grpc ?? "");

@@ -74,7 +74,7 @@ function body(path: string, make: (scale: number) => string): GreedyClient {
 }
 
 /** Returns a client that sends RESP data without authenticating. */
-function stranger(head: string, bytes: number): GreedyClient {
+function unauthenticatedClient(head: string, bytes: number): GreedyClient {
   return {
     flags: ["--requirepass", "secret"],
     async prepare(server, scale) {
@@ -97,7 +97,7 @@ function stranger(head: string, bytes: number): GreedyClient {
 
 const subscription = "/api/v1/topics/t/subscribe?credits=100000";
 
-export const cases: Readonly<Record<string, GreedyClient>> = {
+export const greedyClientCases: Readonly<Record<string, GreedyClient>> = {
   "http subscriber asleep": sleeper(async (server) => {
     const socket = await subscribeHttp(server, subscription);
     return () => socket.destroy();
@@ -179,8 +179,14 @@ export const cases: Readonly<Record<string, GreedyClient>> = {
     const levels = 100_000 * scale;
     return `{"id":"a","payload":${"[".repeat(levels)}${"]".repeat(levels)}}`;
   }),
-  "bulk without a password": stranger("*2\r\n$4\r\nAUTH\r\n$500000000\r\n", 450 * megabyte),
-  "bulk that is too large": stranger("*2\r\n$4\r\nAUTH\r\n$5000000000\r\n", 450 * megabyte),
+  "bulk without a password": unauthenticatedClient(
+    "*2\r\n$4\r\nAUTH\r\n$500000000\r\n",
+    450 * megabyte,
+  ),
+  "bulk that is too large": unauthenticatedClient(
+    "*2\r\n$4\r\nAUTH\r\n$5000000000\r\n",
+    450 * megabyte,
+  ),
 };
 
 function encode(method: string, asked: object): Buffer {

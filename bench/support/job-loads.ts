@@ -6,14 +6,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import type { Database } from "../../src/index.ts";
 import { libraryOf, thisCheckout } from "./checkout.ts";
-import { giveFigures } from "./figures-process.ts";
-import type { Figures } from "./figures.ts";
-import { callAll, CALLERS, CHILDREN, rateOf } from "./job-rates.ts";
+import { reportToParentProcess } from "./figures-process.ts";
+import type { Measurements } from "./figures.ts";
+import { callAll, CALLERS, CHILDREN, measureCallRate } from "./job-rates.ts";
 import type { JobLoad } from "./job-rates.ts";
 import { residentMb } from "./process-usage.ts";
 
 type Db = Pick<Database, "jobs" | "workflows" | "events">;
-type Load = (db: Db, count: number) => Promise<Figures>;
+type Load = (db: Db, count: number) => Promise<Measurements>;
 
 const { connect, defineJob, defineWorkflow, open } = await libraryOf(thisCheckout);
 const concurrency = CALLERS;
@@ -27,7 +27,7 @@ const workflows: Load = (db, count) => {
     return flow.step("c", async () => b + 1);
   });
   db.workflows.work(workflow, { concurrency });
-  return rateOf(count, CALLERS, async (n) => {
+  return measureCallRate(count, CALLERS, async (n) => {
     const run = await db.workflows.start(workflow, `run-${n}`, n);
     assert.equal(await run.result(), n + 3);
   });
@@ -42,7 +42,7 @@ const joins: Load = (db, count) => {
     for await (const { result } of run.children()) total += Number(result);
     return total;
   });
-  return rateOf(count, 1, async (n) => {
+  return measureCallRate(count, 1, async (n) => {
     const children = Array.from({ length: CHILDREN }, (_, data) => part.call(data));
     // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
     const join = await db.jobs.batch(`batch-${n}`, children, { then: sum.call(null) });
@@ -66,7 +66,7 @@ const jobs: Load = (db, count) => {
   const { of, arrive } = arrivals();
   const mail = defineJob<{ n: number }>("mail");
   db.jobs.work(mail, { concurrency }, arrive);
-  return rateOf(count, CALLERS, (n) => Promise.all([of(n), db.jobs.add(mail, { n })]));
+  return measureCallRate(count, CALLERS, (n) => Promise.all([of(n), db.jobs.add(mail, { n })]));
 };
 
 /** The same as `jobs`, with the JSON and the ids written by hand. */
@@ -76,7 +76,7 @@ const events: Load = (db, count) => {
   db.events.work({ topic: "mail", concurrency }, ({ payload }) => {
     return arrive(JSON.parse(decoder.decode(payload)) as { n: number });
   });
-  return rateOf(count, CALLERS, (n) => {
+  return measureCallRate(count, CALLERS, (n) => {
     const event = { topic: "mail", id: randomUUID(), payload: JSON.stringify({ n }) };
     return Promise.all([of(n), db.events.publish(event)]);
   });
@@ -114,7 +114,7 @@ const asleep: Load = async (db, count) => {
 
 const loads: Readonly<Record<string, Load>> = { workflows, joins, jobs, events, sleepers, asleep };
 
-await giveFigures(async ({ load, target, count }: JobLoad) => {
+await reportToParentProcess(async ({ load, target, count }: JobLoad) => {
   const db = await (isAbsolute(target) ? open(target) : connect(target));
   return must(loads[load])(db, count);
 });

@@ -1,5 +1,5 @@
 /** Helpers that the workloads of bench/jobs.ts share. */
-import type { Figures } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 
 export interface JobLoad {
   readonly load: string;
@@ -25,11 +25,11 @@ export async function callAll(
 }
 
 /** Measures calls per second, after a warm-up of `count` / 2 calls. */
-export async function rateOf(
+export async function measureCallRate(
   count: number,
   callers: number,
   call: (n: number) => Promise<unknown>,
-): Promise<Figures> {
+): Promise<Measurements> {
   await callAll(count / 2, callers, (n) => call(count + n));
   const start = performance.now();
   await callAll(count, callers, call);

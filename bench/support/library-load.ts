@@ -6,8 +6,8 @@ import { Histogram } from "../../src/cli/bench/histogram.ts";
 import { libraryOf, thisCheckout } from "./checkout.ts";
 import type { Checkout } from "./checkout.ts";
 import { withDirectory } from "./cronosdb.ts";
-import type { Figures } from "./figures.ts";
-import { figuresFrom, giveFigures } from "./figures-process.ts";
+import type { Measurements } from "./figures.ts";
+import { measureInChildProcess, reportToParentProcess } from "./figures-process.ts";
 
 const loops = 30;
 const batch = 100;
@@ -22,14 +22,14 @@ interface LibraryOptions {
 }
 
 /** Publishes for `durationMs` and returns the throughput and latency. */
-export function measureLibrary(durationMs: number, checkout = thisCheckout): Promise<Figures> {
+export function measureLibrary(durationMs: number, checkout = thisCheckout): Promise<Measurements> {
   return withDirectory((directory) => {
     const options: LibraryOptions = { checkout, directory, durationMs };
-    return figuresFrom(import.meta.filename, options);
+    return measureInChildProcess(import.meta.filename, options);
   });
 }
 
-async function publish({ checkout, directory, durationMs }: LibraryOptions): Promise<Figures> {
+async function publish({ checkout, directory, durationMs }: LibraryOptions): Promise<Measurements> {
   const { open } = await libraryOf(checkout);
   const db = await open(directory);
   const latency = new Histogram();
@@ -53,4 +53,4 @@ async function publish({ checkout, directory, durationMs }: LibraryOptions): Pro
   return { publishedPerSecond, callP99Ms: latency.percentile(0.99), wrong: next - published };
 }
 
-if (process.argv[1] === import.meta.filename) await giveFigures(publish);
+if (process.argv[1] === import.meta.filename) await reportToParentProcess(publish);

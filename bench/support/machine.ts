@@ -22,7 +22,7 @@ export interface Machine {
   readonly dataInMemory: boolean;
 }
 
-export function machine(): Machine {
+export function describeMachine(): Machine {
   return {
     cpu: (cpus()[0]?.model ?? "unknown").trim(),
     cores: cpus().length,

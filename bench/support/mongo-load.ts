@@ -32,7 +32,7 @@ export class MongoClient {
     return new MongoClient(socket);
   }
 
-  /** Sends a message from messageOf() and returns the reply. Throws if the reply is an error. */
+  /** Sends a message from encodeOpMsg() and returns the reply. Throws if the reply is an error. */
   async call(message: Buffer): Promise<Buffer> {
     const reply = await new Promise<Buffer>((resolve) => {
       this.#answer = resolve;
@@ -49,7 +49,7 @@ export class MongoClient {
 }
 
 /** Wraps a BSON command, which must include `$db`, in an OP_MSG message. */
-export function messageOf(command: Buffer): Buffer {
+export function encodeOpMsg(command: Buffer): Buffer {
   const head = Buffer.alloc(HEAD_BYTES);
   head.writeInt32LE(HEAD_BYTES + command.length, 0);
   head.writeInt32LE(1, 4);

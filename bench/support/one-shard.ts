@@ -3,17 +3,17 @@ import { shardWorkloads } from "../../src/cli/bench/shard-loads.ts";
 import { thisCheckout } from "./checkout.ts";
 import type { Checkout } from "./checkout.ts";
 import { addressesOf, withServer } from "./cronosdb.ts";
-import { medianFigures } from "./figures.ts";
-import type { Figures } from "./figures.ts";
+import { medianMeasurements } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 import { commitOf } from "./machine.ts";
 import { cpuMs } from "./process-usage.ts";
 
 const MEASURED_MS = 5_000;
 
 /** The throughput per second of server processor time, keyed by workload title. */
-export interface OneShardFigures {
-  readonly own: Figures;
-  readonly beside: Figures;
+export interface SingleShardComparison {
+  readonly own: Measurements;
+  readonly beside: Measurements;
   readonly besideCommit: string;
 }
 
@@ -29,12 +29,12 @@ async function perCpuSecond(pid: number, lastMs: number, rate: Promise<number>):
   return (perSecond * (end.at - from.at)) / Math.max(1, end.cpu - from.cpu);
 }
 
-export async function oneShardBeside(
+export async function compareSingleShard(
   other: Checkout,
   { runs, scale }: { readonly runs: number; readonly scale: number },
-): Promise<OneShardFigures> {
+): Promise<SingleShardComparison> {
   const timing = { warmUpMs: MEASURED_MS * scale, durationMs: MEASURED_MS * scale };
-  const measure = async (checkout: Checkout): Promise<Figures> => {
+  const measure = async (checkout: Checkout): Promise<Measurements> => {
     const figures: Record<string, number> = {};
     for (const { title, load } of shardWorkloads) {
       // Use a new server, or the faster checkout would be slowed by its extra rows from earlier
@@ -45,8 +45,8 @@ export async function oneShardBeside(
     }
     return figures;
   };
-  const own = { checkout: thisCheckout, rounds: [] as Figures[] };
-  const beside = { checkout: other, rounds: [] as Figures[] };
+  const own = { checkout: thisCheckout, rounds: [] as Measurements[] };
+  const beside = { checkout: other, rounds: [] as Measurements[] };
   for (let run = 0; run < runs; run++) {
     // Alternate the order, so that disk activity left by the previous run affects both checkouts.
     for (const { checkout, rounds } of run % 2 === 0 ? [own, beside] : [beside, own]) {
@@ -54,5 +54,9 @@ export async function oneShardBeside(
     }
   }
   const besideCommit = commitOf(other);
-  return { own: medianFigures(own.rounds), beside: medianFigures(beside.rounds), besideCommit };
+  return {
+    own: medianMeasurements(own.rounds),
+    beside: medianMeasurements(beside.rounds),
+    besideCommit,
+  };
 }

@@ -11,7 +11,7 @@ import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/client/connect.ts";
 import { defineJob } from "../../src/jobs/define-job.ts";
 import type { NodeProcess } from "../../test/support/node-process.ts";
-import type { Figures } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 
 type Request = (key: string) => Promise<unknown>;
 
@@ -82,7 +82,7 @@ export class PacedLoad {
     }
   }
 
-  async during(name: string, work: () => Promise<unknown>): Promise<Figures> {
+  async during(name: string, work: () => Promise<unknown>): Promise<Measurements> {
     const began = performance.now();
     const state = { isOver: false, failed: 0 };
     const answers: Promise<{ readonly client: string; readonly ms: number }>[] = [];

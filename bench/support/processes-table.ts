@@ -3,13 +3,13 @@ import { FORWARDING_PIPELINE_DEPTH, formatCpuCost } from "../../src/cli/bench/fo
 import type { ForwardingCost } from "../../src/cli/bench/forwarding-cost.ts";
 import { moveResultRows } from "../../src/cli/bench/shard-move.ts";
 import type { MoveStatistics } from "../../src/cli/bench/shard-move.ts";
-import { formatFigure } from "./figures.ts";
-import type { Figures } from "./figures.ts";
-import type { OneShardFigures } from "./one-shard.ts";
+import { formatMeasurement } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
+import type { SingleShardComparison } from "./one-shard.ts";
 import { markdownTable } from "./results.ts";
 
 /** The fraction of a core that each process may use. */
-export const SHARE = 0.25;
+export const CORES_PER_PROCESS = 0.25;
 const scalingTargets: Readonly<Record<string, string>> = { 2: "≥ 1.8 ×", 4: "≥ 3.4 ×" };
 const documentTitles = {
   inserts: "documents/s inserted",
@@ -22,23 +22,23 @@ const documentTitles = {
 const moveTargets = ["", "none fails", "p99 < 250 ms with 1 GB"];
 
 /** The measurements for each process count. It is empty if CPU quotas could not be set. */
-export type ByProcesses = Readonly<Record<string, Figures>>;
+export type MeasurementsByProcessCount = Readonly<Record<string, Measurements>>;
 
 /** The results of the benchmark. Parts that were not requested are absent. */
-export interface ProcessesFigures {
-  readonly sets?: ByProcesses | undefined;
-  readonly publishing?: ByProcesses | undefined;
-  readonly jobs?: ByProcesses | undefined;
-  readonly series?: ByProcesses | undefined;
-  readonly documents?: ByProcesses | undefined;
+export interface ScalingResults {
+  readonly sets?: MeasurementsByProcessCount | undefined;
+  readonly publishing?: MeasurementsByProcessCount | undefined;
+  readonly jobs?: MeasurementsByProcessCount | undefined;
+  readonly series?: MeasurementsByProcessCount | undefined;
+  readonly documents?: MeasurementsByProcessCount | undefined;
   readonly forwarding?: ForwardingCost | undefined;
   readonly transactions?: number | undefined;
   readonly moving?: MoveStatistics | undefined;
   /** The single-shard comparison, or null if there is no checkout to compare with. */
-  readonly oneShard?: OneShardFigures | null | undefined;
+  readonly oneShard?: SingleShardComparison | null | undefined;
 }
 
-export function formatProcesses(result: ProcessesFigures): string {
+export function formatProcesses(result: ScalingResults): string {
   const { forwarding, transactions, moving, oneShard } = result;
   const setTitles = { shared: "SET/s at the shared port", routed: "SET/s as a Redis Cluster" };
   const costs = Object.entries(forwarding ?? {}).map(([name, cost]) => {
@@ -60,35 +60,42 @@ export function formatProcesses(result: ProcessesFigures): string {
     ...moved.map((row, at) => [...row, moveTargets[at] ?? ""]),
     ...(transactions === undefined
       ? []
-      : [["transactions/s over two shards", formatFigure(transactions), "≥ 1,500"]]),
+      : [["transactions/s over two shards", formatMeasurement(transactions), "≥ 1,500"]]),
     ...(oneShard === undefined ? [] : oneShardRows(oneShard)),
   ]);
 }
 
-function shareRows(all: ByProcesses | undefined, titles: Record<string, string>): string[][] {
+function shareRows(
+  all: MeasurementsByProcessCount | undefined,
+  titles: Record<string, string>,
+): string[][] {
   if (all === undefined) return [];
   return Object.entries(titles).flatMap(([name, title]) => {
     const rows = Object.entries(all).map(([count, figures]) => {
       const shown = [name, `${name}Busiest`].flatMap((each) => {
         const figure = figures[each];
         if (figure === undefined) return [];
-        return `${formatFigure(figure)} (${(figure / (all["1"]?.[each] ?? figure)).toFixed(2)} ×)`;
+        return `${formatMeasurement(figure)} (${(figure / (all["1"]?.[each] ?? figure)).toFixed(2)} ×)`;
       });
       const result = shown.join("; by the busiest process ");
-      return [`${title}, ${count} × ${SHARE} cores`, result, scalingTargets[count] ?? ""];
+      return [
+        `${title}, ${count} × ${CORES_PER_PROCESS} cores`,
+        result,
+        scalingTargets[count] ?? "",
+      ];
     });
     return rows.length > 0 ? rows : [[title, "no figure: needs the right to make cgroups", ""]];
   });
 }
 
-function oneShardRows(figures: OneShardFigures | null): string[][] {
+function oneShardRows(figures: SingleShardComparison | null): string[][] {
   if (figures === null) {
     return [["one shard", "no figure: needs --beside with a built earlier checkout", "≥ 1 ×"]];
   }
   return Object.entries(figures.own).map(([title, own]) => {
     const beside = figures.beside[title] ?? 0;
-    const before = `${formatFigure(beside)} at ${figures.besideCommit}`;
-    const result = `${formatFigure(own)} against ${before} (${(own / beside).toFixed(2)} ×)`;
+    const before = `${formatMeasurement(beside)} at ${figures.besideCommit}`;
+    const result = `${formatMeasurement(own)} against ${before} (${(own / beside).toFixed(2)} ×)`;
     return [`one shard, ${title} of processor time`, result, "≥ 1 ×"];
   });
 }

@@ -36,7 +36,7 @@ export interface QueueEvent {
   readonly meta: Readonly<Record<string, string>>;
 }
 
-export interface PublishedReport {
+export interface PublisherReport {
   readonly kind: "published";
   readonly events: number;
   readonly calls: number;
@@ -46,7 +46,7 @@ export interface PublishedReport {
   readonly latencyMs: Percentiles;
 }
 
-export interface WorkedReport {
+export interface WorkerReport {
   readonly kind: "worked";
   /** The time at which the worker began to take jobs. */
   readonly startedAt: number;
@@ -58,8 +58,8 @@ export interface WorkedReport {
 }
 
 export type ClientReport =
-  | PublishedReport
-  | WorkedReport
+  | PublisherReport
+  | WorkerReport
   | { readonly kind: "ready" }
   | { readonly kind: "completed"; readonly completed: number };
 
@@ -115,7 +115,7 @@ export async function runQueueClient<O extends ClientOptions>(
 async function publish<O extends ClientOptions>(
   client: QueueClient<O>,
   options: O,
-): Promise<PublishedReport> {
+): Promise<PublisherReport> {
   const { batch, delayMs, sameDue } = options;
   const queue = await client.publisher(options);
   const tally = new EventTally();
@@ -149,7 +149,7 @@ async function publish<O extends ClientOptions>(
 async function work<O extends ClientOptions>(
   client: QueueClient<O>,
   options: O,
-): Promise<WorkedReport> {
+): Promise<WorkerReport> {
   const log = new WorkLog();
   const worker = await client.worker(options, log);
   const startedAt = Date.now();

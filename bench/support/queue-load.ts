@@ -12,10 +12,10 @@ import type { BenchResult } from "../../src/cli/bench/bench-result.ts";
 import { Histogram } from "../../src/cli/bench/histogram.ts";
 import { percentiles } from "../../src/cli/bench/percentiles.ts";
 import { EventTally } from "../../src/cli/bench/tally.ts";
-import type { ClientOptions, ClientReport, PublishedReport, WorkedReport } from "./queue-client.ts";
+import type { ClientOptions, ClientReport, PublisherReport, WorkerReport } from "./queue-client.ts";
 
 /** Due jobs count as lost after this long without progress. */
-const patienceMs = 15_000;
+const stallTimeoutMs = 15_000;
 
 export interface QueueLoad {
   /** The client program in this folder that the publisher and the workers run. */
@@ -86,7 +86,7 @@ class Client {
     }
   }
 
-  stop(): Promise<WorkedReport> {
+  stop(): Promise<WorkerReport> {
     this.#child.send("stop");
     return this.next("worked");
   }
@@ -108,7 +108,7 @@ function isOfKind<K extends ClientReport["kind"]>(
 
 async function allCompleted(
   workers: readonly Client[],
-  published: PublishedReport,
+  published: PublisherReport,
   { delayMs }: BenchOptions,
 ): Promise<void> {
   let progressAt = Math.max(published.publishedAt + delayMs, Date.now());
@@ -117,7 +117,7 @@ async function allCompleted(
     const completed = workers.reduce((sum, worker) => sum + worker.completed, 0);
     if (completed >= published.events) return;
     if (completed !== last) progressAt = Math.max(progressAt, Date.now());
-    if (Date.now() - progressAt > patienceMs) return;
+    if (Date.now() - progressAt > stallTimeoutMs) return;
     last = completed;
     await sleep(20);
   }
@@ -125,8 +125,8 @@ async function allCompleted(
 
 function result(
   options: BenchOptions,
-  published: PublishedReport,
-  worked: readonly WorkedReport[],
+  published: PublisherReport,
+  worked: readonly WorkerReport[],
 ): BenchResult {
   const { startedAt, publishedAt, events, calls, latencyMs } = published;
   const tally = new EventTally();

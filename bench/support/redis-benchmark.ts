@@ -2,10 +2,10 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { findServer } from "../../test/support/real-server.ts";
-import type { Figures } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 import { cpuMs } from "./process-usage.ts";
 
-export const clients = 50;
+export const clientCount = 50;
 const keys = 1_000_000;
 export const valueBytes = 64;
 
@@ -25,15 +25,20 @@ export interface BenchmarkLoad {
 }
 
 /** A key template in which redis-benchmark substitutes a random number. */
-export const anyKey = "key:__rand_int__";
-export const anyValue = "x".repeat(valueBytes);
+export const randomKeyTemplate = "key:__rand_int__";
+export const sampleValue = "x".repeat(valueBytes);
 
 /** Returns the throughput, the latency and the server's processor time per command. */
-export async function runRedisBenchmark(target: Target, load: BenchmarkLoad): Promise<Figures> {
+export async function runRedisBenchmark(
+  target: Target,
+  load: BenchmarkLoad,
+): Promise<Measurements> {
   const program = findServer("redis-benchmark");
   if (program === undefined) throw new Error("redis-benchmark is not installed");
   const { command, depth, requests } = load;
-  const counts = ["-c", clients, "-r", load.keys ?? keys, "-n", requests, "-P", depth].map(String);
+  const counts = ["-c", clientCount, "-r", load.keys ?? keys, "-n", requests, "-P", depth].map(
+    String,
+  );
   const before = cpuMs(target.pid);
   const { stdout } = await promisify(execFile)(program, [
     "-p",

@@ -10,7 +10,7 @@
 import { connect } from "node:net";
 import type { Socket } from "node:net";
 import { once } from "node:events";
-import type { Figures } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 
 const keysPerConnection = 30_000;
 const value = "x".repeat(64);
@@ -24,7 +24,10 @@ export interface TransactionLoad {
 export type Dialect = "cronosdb" | "redis";
 
 /** Runs transactions for `durationMs`. Conflicts are counted and not retried. */
-export async function runTransactions(load: TransactionLoad, dialect: Dialect): Promise<Figures> {
+export async function runTransactions(
+  load: TransactionLoad,
+  dialect: Dialect,
+): Promise<Measurements> {
   const clients = await Promise.all(
     Array.from({ length: load.connections }, () => RespClient.connect(load.port)),
   );
@@ -52,13 +55,20 @@ function keyOf(connection: number): string {
 }
 
 function commandsOf(dialect: Dialect, a: string, b: string): readonly string[] {
-  const reads = [encode("GET", a), encode("GET", b)];
-  const writes = [encode("SET", a, value), encode("SET", b, value)];
-  if (dialect === "cronosdb") return [encode("BEGIN"), ...reads, ...writes, encode("COMMIT")];
-  return [encode("WATCH", a, b), ...reads, encode("MULTI"), ...writes, encode("EXEC")];
+  const reads = [encodeRespCommand("GET", a), encodeRespCommand("GET", b)];
+  const writes = [encodeRespCommand("SET", a, value), encodeRespCommand("SET", b, value)];
+  if (dialect === "cronosdb")
+    return [encodeRespCommand("BEGIN"), ...reads, ...writes, encodeRespCommand("COMMIT")];
+  return [
+    encodeRespCommand("WATCH", a, b),
+    ...reads,
+    encodeRespCommand("MULTI"),
+    ...writes,
+    encodeRespCommand("EXEC"),
+  ];
 }
 
-export function encode(...words: readonly string[]): string {
+export function encodeRespCommand(...words: readonly string[]): string {
   return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
 }
 

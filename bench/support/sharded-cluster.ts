@@ -6,7 +6,7 @@ import { steadyFlags } from "../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../test/support/nats-cluster.ts";
 import type { NodeProcess } from "../../test/support/node-process.ts";
 import { ServerCluster } from "../../test/support/server-cluster.ts";
-import type { Figures } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 
 export const SHARDS = 3;
 const CLIENTS = 8;
@@ -28,7 +28,7 @@ export async function withShardedCluster<T>(
 }
 
 /** Measures SETs on all shards while the leadership of the last shard moves to another node. */
-export async function handOverFigures(node: NodeProcess): Promise<Figures> {
+export async function measureLeadershipTransfer(node: NodeProcess): Promise<Measurements> {
   const state = { isOver: false, failed: 0, times: [] as number[] };
   const write = async (): Promise<void> => {
     const client = await node.connect();

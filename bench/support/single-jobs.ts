@@ -8,12 +8,12 @@ import { Queue, Worker } from "bullmq";
 import { libraryOf, thisCheckout } from "./checkout.ts";
 import type { Checkout } from "./checkout.ts";
 import { withServer } from "./cronosdb.ts";
-import type { Figures } from "./figures.ts";
-import { figuresFrom, giveFigures } from "./figures-process.ts";
+import type { Measurements } from "./figures.ts";
+import { measureInChildProcess, reportToParentProcess } from "./figures-process.ts";
 import { cpuMs } from "./process-usage.ts";
 import { withRedisProcess } from "./redis.ts";
 
-export const singleLoads = {
+export const singleJobLoads = {
   publish1: { kind: "publish", concurrency: 1, jobs: 15_000 },
   publish50: { kind: "publish", concurrency: 50, jobs: 60_000 },
   work1: { kind: "work", concurrency: 1, jobs: 15_000 },
@@ -21,10 +21,10 @@ export const singleLoads = {
   idle: { kind: "idle", concurrency: 1, jobs: 2_000 },
 } as const;
 
-export type SingleLoad = keyof typeof singleLoads;
+export type SingleJobLoad = keyof typeof singleJobLoads;
 
 /** "always" is BullMQ on Redis with `appendfsync always`, which is as durable as CronosDB. */
-export type SingleSystem = "cronosdb" | "always";
+export type SingleJobSystem = "cronosdb" | "always";
 
 const topic = "jobs";
 const payload = "x".repeat(240);
@@ -35,7 +35,7 @@ const FILL_BATCH = 500;
 interface LoadOptions {
   readonly server: { readonly pid: number } & ({ address: string } | { port: number });
   readonly checkout: Checkout;
-  readonly load: SingleLoad;
+  readonly load: SingleJobLoad;
   readonly scale: number;
 }
 
@@ -51,12 +51,12 @@ interface JobQueue {
 
 /** Returns the throughput or the median publish-to-handler latency, and the CPU time per job. */
 export function measureSingleJobs(
-  system: SingleSystem,
-  how: { readonly load: SingleLoad; readonly scale: number; readonly checkout?: Checkout },
-): Promise<Figures> {
+  system: SingleJobSystem,
+  how: { readonly load: SingleJobLoad; readonly scale: number; readonly checkout?: Checkout },
+): Promise<Measurements> {
   const { checkout = thisCheckout } = how;
-  const run = (server: LoadOptions["server"]): Promise<Figures> => {
-    return figuresFrom(import.meta.filename, { ...how, checkout, server });
+  const run = (server: LoadOptions["server"]): Promise<Measurements> => {
+    return measureInChildProcess(import.meta.filename, { ...how, checkout, server });
   };
   if (system === "always") return withRedisProcess("always", run);
   return withServer(({ pid, ready }) => run({ pid, address: ready.grpc ?? "" }), checkout);
@@ -99,10 +99,10 @@ interface Run {
   readonly ids: readonly string[];
   readonly concurrency: number;
   /** Measures a part of the load. */
-  timed(part: () => Promise<Figures>): Promise<Figures>;
+  timed(part: () => Promise<Measurements>): Promise<Measurements>;
 }
 
-function publish({ queue, ids, concurrency, timed }: Run): Promise<Figures> {
+function publish({ queue, ids, concurrency, timed }: Run): Promise<Measurements> {
   const rest = ids.values();
   const caller = async (): Promise<void> => {
     for (const id of rest) await queue.publish(id);
@@ -113,7 +113,7 @@ function publish({ queue, ids, concurrency, timed }: Run): Promise<Figures> {
   });
 }
 
-async function work({ queue, ids, concurrency, timed }: Run): Promise<Figures> {
+async function work({ queue, ids, concurrency, timed }: Run): Promise<Measurements> {
   for (let at = 0; at < ids.length; at += FILL_BATCH) {
     await queue.fill(ids.slice(at, at + FILL_BATCH));
   }
@@ -132,7 +132,7 @@ async function work({ queue, ids, concurrency, timed }: Run): Promise<Figures> {
   });
 }
 
-async function idle({ queue, ids, timed }: Run): Promise<Figures> {
+async function idle({ queue, ids, timed }: Run): Promise<Measurements> {
   let onJob = (_id: string): void => {};
   const close = await queue.work(1, (id) => onJob(id));
   const times: number[] = [];
@@ -156,15 +156,15 @@ async function idle({ queue, ids, timed }: Run): Promise<Figures> {
   return { ...figures, medianMs: times.toSorted((a, b) => a - b)[times.length >> 1] ?? 0 };
 }
 
-async function measure({ server, checkout, load, scale }: LoadOptions): Promise<Figures> {
-  const { kind, concurrency, jobs } = singleLoads[load];
+async function measure({ server, checkout, load, scale }: LoadOptions): Promise<Measurements> {
+  const { kind, concurrency, jobs } = singleJobLoads[load];
   // Pipelining makes BullMQ faster with many calls at a time, and slower with one.
   const queue = await ("port" in server
     ? bullQueue(server.port, concurrency > 1)
     : cronosQueue(server.address, checkout));
-  const run = (name: string, count: number): Promise<Figures> => {
+  const run = (name: string, count: number): Promise<Measurements> => {
     const ids = Array.from({ length: Math.ceil(count) }, (_, index) => `${name}-${index}`);
-    const timed = async (part: () => Promise<Figures>): Promise<Figures> => {
+    const timed = async (part: () => Promise<Measurements>): Promise<Measurements> => {
       const start = performance.now();
       const own = process.cpuUsage();
       const served = cpuMs(server.pid);
@@ -183,4 +183,4 @@ async function measure({ server, checkout, load, scale }: LoadOptions): Promise<
   return run("job", jobs * scale);
 }
 
-if (process.argv[1] === import.meta.filename) await giveFigures(measure);
+if (process.argv[1] === import.meta.filename) await reportToParentProcess(measure);

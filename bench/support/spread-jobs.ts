@@ -4,9 +4,9 @@ import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/client/connect.ts";
 import { defineJob } from "../../src/jobs/define-job.ts";
 import type { ServerProcess } from "../../test/support/server-process.ts";
-import type { Figures } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 import { cpuMs } from "./process-usage.ts";
-import type { SpreadLoad } from "./spread-load.ts";
+import type { ShardedLoadOptions } from "./spread-load.ts";
 
 const TOPICS = 12;
 /** The number of jobs kept in flight per topic. */
@@ -17,7 +17,10 @@ const WARMING_MS = 15_000;
 const MEASURED_MS = 15_000;
 
 /** Measures jobs per second. The "Busiest" rate uses the CPU time of the busiest process. */
-export async function jobsLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
+export async function jobsLoad(
+  server: ServerProcess,
+  load: ShardedLoadOptions,
+): Promise<Measurements> {
   const db = await connect(must(server.ready.grpc));
   const state = { handled: 0, isOver: false, failure: undefined as unknown };
   for (let topic = 0; topic < TOPICS; topic++) {

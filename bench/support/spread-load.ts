@@ -5,7 +5,7 @@ import { benchOptions } from "../../src/cli/bench/bench-options.ts";
 import { runBench } from "../../src/cli/bench/run-bench.ts";
 import { distributeTopics } from "../../src/cli/bench/shard-loads.ts";
 import type { ServerProcess } from "../../test/support/server-process.ts";
-import type { Figures } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 import { cpuMs } from "./process-usage.ts";
 import { cpuFields, lineBodies } from "./tsbs-data.ts";
 import { queryTypes } from "./tsbs-queries.ts";
@@ -25,7 +25,7 @@ const QUERIES = 12;
 const ASKING_CLIENTS = 4;
 const PUBLISH_S = { warming: 15, measured: 20 } as const;
 
-export interface SpreadLoad {
+export interface ShardedLoadOptions {
   readonly pids: readonly number[];
   readonly scale: number;
   /** Applies the CPU quotas before the measurement starts. Returns false if that fails. */
@@ -33,7 +33,10 @@ export interface SpreadLoad {
 }
 
 /** Measures events per second. The "Busiest" rate uses the CPU time of the busiest process. */
-export async function publishLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
+export async function publishLoad(
+  server: ServerProcess,
+  load: ShardedLoadOptions,
+): Promise<Measurements> {
   const cpu = (): number[] => load.pids.map(cpuMs);
   // During the warm-up, the JIT compiles the code and the topics are assigned to shards.
   const warmingS = Math.ceil(PUBLISH_S.warming * load.scale);
@@ -61,7 +64,10 @@ export async function publishLoad(server: ServerProcess, load: SpreadLoad): Prom
 }
 
 /** Measures values and queries per second. "Busiest" rates use the busiest process's CPU time. */
-export async function spreadLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
+export async function shardedSeriesLoad(
+  server: ServerProcess,
+  load: ShardedLoadOptions,
+): Promise<Measurements> {
   const shape = { hosts: Math.ceil(HOSTS * load.scale), hours: HOURS, seed: 1 };
   const post = async (path: string, body: Buffer | string = ""): Promise<void> => {
     const answer = await fetch(server.url(path), { method: "POST", body });

@@ -1,6 +1,6 @@
 /** Measures event loop stalls from the gaps between the calls of a 1 ms timer. */
 
-export class Stalls {
+export class StallMonitor {
   readonly #waits: number[] = [];
   readonly #timer: NodeJS.Timeout;
   #last = performance.now();

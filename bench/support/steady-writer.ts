@@ -4,7 +4,7 @@ import type { NodeProcess } from "../../test/support/node-process.ts";
 import type { ServerCluster } from "../../test/support/server-cluster.ts";
 
 /** The delay before retrying a node that did not accept a write. */
-const againMs = 10;
+const retryDelayMs = 10;
 
 /** Sends writes sequentially and tracks the longest gap between acknowledgements. */
 export class SteadyWriter {
@@ -33,7 +33,7 @@ export class SteadyWriter {
 
   async #writeTo(node: NodeProcess): Promise<void> {
     const { signal } = this.#ends;
-    for (let count = 1; !signal.aborted; await sleep(againMs)) {
+    for (let count = 1; !signal.aborted; await sleep(retryDelayMs)) {
       const connection = await node.connect().catch(() => undefined);
       if (connection === undefined) continue;
       const stop = (): void => connection.close();
@@ -44,7 +44,7 @@ export class SteadyWriter {
         connection.ask(`SET writer-${node.name} ${count}`);
         const reply = await connection.match(/\r\n/).catch(() => "");
         if (reply.startsWith("+OK")) this.#answered();
-        else if (!state.isOver) await sleep(againMs);
+        else if (!state.isOver) await sleep(retryDelayMs);
       }
       signal.removeEventListener("abort", stop);
     }

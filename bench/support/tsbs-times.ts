@@ -6,7 +6,7 @@ import { Agent, get } from "node:http";
 import { gunzipSync } from "node:zlib";
 import type { Random } from "../../src/ports/random.ts";
 import { median } from "./figures.ts";
-import type { Figures } from "./figures.ts";
+import type { Measurements } from "./figures.ts";
 import type { EngineName, MetricsEngine } from "./metrics-engines.ts";
 import type { TsbsShape } from "./tsbs-data.ts";
 import { queryTypes } from "./tsbs-queries.ts";
@@ -16,7 +16,7 @@ const TURN_QUERIES = 5;
 const TYPE_MS = 1000;
 
 /** The median latency in ms, by engine and query type. */
-export type QueryTimes = Readonly<Partial<Record<EngineName, Figures>>>;
+export type QueryTimes = Readonly<Partial<Record<EngineName, Measurements>>>;
 
 interface Phase {
   readonly shape: TsbsShape;
@@ -50,7 +50,7 @@ export async function timeQueries(
     }
   }
   agent.destroy();
-  const mediansOf = (at: number): Figures =>
+  const mediansOf = (at: number): Measurements =>
     Object.fromEntries(types.map(({ name, times }) => [name, median(times[at] ?? [])]));
   return Object.fromEntries(engines.map(({ name }, at) => [name, mediansOf(at)]));
 }

@@ -9,36 +9,36 @@ import { EventTally } from "../../src/cli/bench/tally.ts";
 import { libraryOf, thisCheckout } from "./checkout.ts";
 import type { Checkout } from "./checkout.ts";
 import { withDirectory, withServer } from "./cronosdb.ts";
-import type { Figures } from "./figures.ts";
-import { figuresFrom, giveFigures } from "./figures-process.ts";
+import type { Measurements } from "./figures.ts";
+import { measureInChildProcess, reportToParentProcess } from "./figures-process.ts";
 
 const topic = "work";
 const batch = 1000;
 /** The remaining events count as lost after this long without progress. */
-const patienceMs = 15_000;
+const stallTimeoutMs = 15_000;
 const payload = Buffer.alloc(256, "cronosdb");
 const meta = { source: "bench", tenant: "tenant-07", trace: "0af7651916cd43dd8448eb211c80319c" };
 
 /** A database to open, or a server to connect to. */
-type Place = { readonly directory: string } | { readonly address: string };
+type DatabaseLocation = { readonly directory: string } | { readonly address: string };
 
 interface WorkOptions {
   readonly checkout: Checkout;
-  readonly place: Place;
+  readonly place: DatabaseLocation;
   readonly events: number;
   /** Whether each acknowledgement must be durable before the next event is taken. */
   readonly isAwaited: boolean;
 }
 
 /** Measures events per second, embedded and connected, with and without awaiting each ack. */
-export async function measureWork(scale: number, checkout = thisCheckout): Promise<Figures> {
-  const run = async (place: Place, isAwaited: boolean): Promise<Figures> => {
+export async function measureWork(scale: number, checkout = thisCheckout): Promise<Measurements> {
+  const run = async (place: DatabaseLocation, isAwaited: boolean): Promise<Measurements> => {
     const events = Math.max(200, Math.round((isAwaited ? 5_000 : 100_000) * scale));
-    return figuresFrom(import.meta.filename, { checkout, place, events, isAwaited });
+    return measureInChildProcess(import.meta.filename, { checkout, place, events, isAwaited });
   };
-  const embedded = (isAwaited: boolean): Promise<Figures> =>
+  const embedded = (isAwaited: boolean): Promise<Measurements> =>
     withDirectory((directory) => run({ directory }, isAwaited));
-  const connected = (isAwaited: boolean): Promise<Figures> =>
+  const connected = (isAwaited: boolean): Promise<Measurements> =>
     withServer(({ ready }) => run({ address: ready.grpc ?? "" }, isAwaited), checkout);
   const all = {
     embeddedPerSecond: await embedded(false),
@@ -51,7 +51,7 @@ export async function measureWork(scale: number, checkout = thisCheckout): Promi
   return { ...Object.fromEntries(speeds), wrong };
 }
 
-async function work(options: WorkOptions): Promise<Figures> {
+async function work(options: WorkOptions): Promise<Measurements> {
   const { checkout, place, events } = options;
   const open = async (directory: string): Promise<Database> =>
     (await libraryOf(checkout)).open(directory);
@@ -111,7 +111,7 @@ function stalled(counts: Counts): Promise<false> {
       if (now === before) resolve(false);
       before = now;
     };
-    setInterval(look, patienceMs).unref();
+    setInterval(look, stallTimeoutMs).unref();
   });
 }
 
@@ -126,4 +126,4 @@ async function publish(db: Database, count: number): Promise<void> {
   }
 }
 
-if (process.argv[1] === import.meta.filename) await giveFigures(work);
+if (process.argv[1] === import.meta.filename) await reportToParentProcess(work);

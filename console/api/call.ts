@@ -1,13 +1,13 @@
 /** A typed client that calls the operations of the OpenAPI document by name. */
-import { param } from "../state/address.ts";
+import { urlParam } from "../state/address.ts";
 import { routes } from "./operations.ts";
 import type { Operations } from "./operations.ts";
 import { ApiError, request, serverUrl } from "./request.ts";
 
 export type OperationName = keyof Operations;
-export type Answer<Name extends OperationName> = Operations[Name]["answer"];
+export type ApiResponse<Name extends OperationName> = Operations[Name]["answer"];
 /** The input of an operation: its path and query parameters, and `body`. */
-export type Given<Name extends OperationName> = Operations[Name]["given"];
+export type ApiParams<Name extends OperationName> = Operations[Name]["given"];
 
 /** JSON text that is sent verbatim, because parsing it would round its numbers. */
 export class JsonText {
@@ -25,18 +25,18 @@ export class JsonText {
   }
 }
 
-export async function call<Name extends OperationName>(
+export async function callApi<Name extends OperationName>(
   name: Name,
-  given: Given<Name>,
+  given: ApiParams<Name>,
   signal?: AbortSignal,
-): Promise<Answer<Name>> {
-  const response = await send(name, given, signal);
+): Promise<ApiResponse<Name>> {
+  const response = await sendApiRequest(name, given, signal);
   return response.json();
 }
 
-export async function send<Name extends OperationName>(
+export async function sendApiRequest<Name extends OperationName>(
   name: Name,
-  given: Given<Name>,
+  given: ApiParams<Name>,
   signal?: AbortSignal,
 ): Promise<Response> {
   const { body }: Readonly<Record<string, unknown>> = given;
@@ -47,7 +47,7 @@ export async function send<Name extends OperationName>(
   return request(urlOf(name, given), { ...init, headers, body: text });
 }
 
-export function urlOf<Name extends OperationName>(name: Name, given: Given<Name>): URL {
+export function urlOf<Name extends OperationName>(name: Name, given: ApiParams<Name>): URL {
   const [, template = "", inNamespace] = routes[name].split(" ");
   const query = new Map<string, unknown>(Object.entries(given));
   query.delete("body");
@@ -60,7 +60,7 @@ export function urlOf<Name extends OperationName>(name: Name, given: Given<Name>
     }
     return encodeURIComponent(value);
   });
-  if (inNamespace !== undefined) query.set("namespace", param("namespace"));
+  if (inNamespace !== undefined) query.set("namespace", urlParam("namespace"));
   const url = serverUrl(path);
   for (const [key, value] of query) {
     if (value === undefined) continue;

@@ -19,11 +19,11 @@ export function toApiError(thrown: unknown): ApiError {
   return new ApiError("", thrown instanceof Error ? thrown.message : String(thrown));
 }
 
-export const NO_ANSWER = "NO_ANSWER";
+export const NO_RESPONSE_CODE = "NO_ANSWER";
 /** The time at which the server stopped responding, or undefined while it responds. */
-export const silentSince = signal<number | undefined>(undefined);
+export const unreachableSince = signal<number | undefined>(undefined);
 /** The number of 401 responses received. */
-export const refusedLogins = signal(0);
+export const unauthorizedCount = signal(0);
 
 export function serverUrl(path: string): URL {
   return new URL(`..${path}`, location.href);
@@ -35,19 +35,19 @@ export async function request(url: URL, init: RequestInit = {}): Promise<Respons
   headers.set("cronos-console", "1");
   const response = await fetch(url, { ...init, headers }).catch((error: unknown) => {
     if (init.signal?.reason?.name === "AbortError") throw error;
-    throw silence();
+    throw unreachableError();
   });
   const error = response.ok ? undefined : await errorOf(response);
-  if (error?.code === NO_ANSWER) throw error;
-  silentSince.value = undefined;
-  if (response.status === 401) refusedLogins.value++;
+  if (error?.code === NO_RESPONSE_CODE) throw error;
+  unreachableSince.value = undefined;
+  if (response.status === 401) unauthorizedCount.value++;
   if (error !== undefined) throw error;
   return response;
 }
 
-function silence(): ApiError {
-  silentSince.value ??= now();
-  return new ApiError(NO_ANSWER, "The server is not responding");
+function unreachableError(): ApiError {
+  unreachableSince.value ??= now();
+  return new ApiError(NO_RESPONSE_CODE, "The server is not responding");
 }
 
 interface ErrorBody {
@@ -62,7 +62,7 @@ async function errorOf(response: Response): Promise<ApiError> {
   if (typeof error === "object") return new ApiError(error.code, error.message);
   const message = error ?? reason;
   // This response comes from a proxy that cannot reach the server.
-  if (message === undefined && status >= 502 && status <= 504) return silence();
+  if (message === undefined && status >= 502 && status <= 504) return unreachableError();
   return new ApiError(`HTTP ${status}`, message ?? statusText);
 }
 
@@ -84,7 +84,7 @@ export async function* linesOf({ body }: Response): AsyncGenerator<string> {
 }
 
 /** Yields the parsed data of Server-Sent Events. Each event must be one line of JSON. */
-export async function* messagesOf<T>(response: Response): AsyncGenerator<T> {
+export async function* readServerSentEvents<T>(response: Response): AsyncGenerator<T> {
   for await (const line of linesOf(response)) {
     if (line.startsWith("data:")) yield JSON.parse(line.slice("data:".length)) as T;
   }

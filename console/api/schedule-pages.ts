@@ -1,16 +1,16 @@
 /** Pages through schedules. A response may have fewer than requested even if more follow. */
-import { call } from "./call.ts";
-import type { Answer, Given } from "./call.ts";
+import { callApi } from "./call.ts";
+import type { ApiResponse, ApiParams } from "./call.ts";
 
 /** Fetches pages until it has `limit` schedules or reaches the end. */
 export async function readSchedules(
-  query: Given<"listSchedules"> & { readonly limit: number },
+  query: ApiParams<"listSchedules"> & { readonly limit: number },
   signal?: AbortSignal,
-): Promise<Answer<"listSchedules">> {
-  let read = await call("listSchedules", query, signal);
+): Promise<ApiResponse<"listSchedules">> {
+  let read = await callApi("listSchedules", query, signal);
   while (read.next !== undefined && read.schedules.length < query.limit) {
     const rest = { ...query, after: read.next, limit: query.limit - read.schedules.length };
-    const page = await call("listSchedules", rest, signal);
+    const page = await callApi("listSchedules", rest, signal);
     read = { ...page, schedules: [...read.schedules, ...page.schedules] };
   }
   return read;
@@ -23,10 +23,10 @@ export async function readSchedules(
 export async function findSchedule(
   { topic, name }: { readonly topic: string; readonly name: string },
   signal?: AbortSignal,
-): Promise<Answer<"listSchedules">["schedules"][number] | undefined> {
+): Promise<ApiResponse<"listSchedules">["schedules"][number] | undefined> {
   let after: string | undefined;
   do {
-    const page = await call("listSchedules", { topic, search: name, after, limit: 100 }, signal);
+    const page = await callApi("listSchedules", { topic, search: name, after, limit: 100 }, signal);
     // Schedules are sorted by name.
     const found = page.schedules.find((each) => each.name >= name);
     if (found !== undefined) return found.name === name ? found : undefined;

@@ -1,38 +1,38 @@
 /** The root component, which renders the menu, header and footer around the current page. */
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
-import { silentSince, toApiError } from "../api/request.ts";
+import { unreachableSince, toApiError } from "../api/request.ts";
 import { Button } from "../parts/button.tsx";
-import { close, dialog } from "../parts/dialog.tsx";
-import { Empty, Head, Loading, Problem } from "../parts/layout.tsx";
-import { page, param } from "../state/address.ts";
+import { closeDialog, currentDialog } from "../parts/dialog.tsx";
+import { EmptyState, PageHeading, Loading, ErrorMessage } from "../parts/layout.tsx";
+import { currentPage, urlParam } from "../state/address.ts";
 import { notice } from "../state/notices.ts";
 import { loadSession, session, sessionError } from "../state/session.ts";
 import { Header } from "./header.tsx";
-import { Keyboard } from "./keyboard.tsx";
+import { KeyboardShortcuts } from "./keyboard.tsx";
 import { Login } from "./login.tsx";
 import { Menu } from "./menu.tsx";
-import { allowedScreens, innerPages, screens } from "./screens.ts";
+import { allowedScreens, detailPages, screens } from "./screens.ts";
 
 export function App() {
   const { value: error } = sessionError;
   if (session.value === undefined) {
     return (
       <main class="alone">
-        {error ? <Problem error={error} retry={loadSession} /> : <Loading />}
+        {error ? <ErrorMessage error={error} retry={loadSession} /> : <Loading />}
       </main>
     );
   }
   if (session.value.user === undefined) return <Login />;
   return (
-    <div class={silentSince.value === undefined ? "app" : "app stale"}>
+    <div class={unreachableSince.value === undefined ? "app" : "app stale"}>
       <a class="skip" href="#main" onClick={skip}>
         Skip to content
       </a>
       <Menu />
       <Header />
-      <Content key={`${page.value} ${param("namespace")}`} />
-      <Keyboard />
-      {dialog.value}
+      <Content key={`${currentPage.value} ${urlParam("namespace")}`} />
+      <KeyboardShortcuts />
+      {currentDialog.value}
       <Notice />
       <svg class="unseen" aria-hidden="true">
         <pattern
@@ -65,23 +65,24 @@ function Content() {
     // Moving the focus makes screen readers announce the new page, and Tab continues from there.
     if (hasShownPage) main.current?.focus({ preventScroll: true });
     hasShownPage = true;
-    return close;
+    return closeDialog;
   }, []);
-  const named = screens.get(page.value);
-  const first = page.value === "overview" ? allowedScreens()[0]?.[1] : undefined;
-  const Page = (named?.isAllowed() ? named : first)?.Page ?? innerPages.get(page.value)?.[0];
+  const named = screens.get(currentPage.value);
+  const first = currentPage.value === "overview" ? allowedScreens()[0]?.[1] : undefined;
+  const Page =
+    (named?.isAllowed() ? named : first)?.Page ?? detailPages.get(currentPage.value)?.[0];
   return (
     <main ref={main} id="main" tabIndex={-1}>
       {fault ? (
-        <Problem error={toApiError(fault)} retry={reset} />
+        <ErrorMessage error={toApiError(fault)} retry={reset} />
       ) : Page ? (
         <Page />
       ) : (
         <>
-          <Head title={named?.title ?? "Page not found"} />
-          <Empty>
+          <PageHeading title={named?.title ?? "Page not found"} />
+          <EmptyState>
             {named ? "You do not have permission to view this." : "Choose a page from the menu."}
-          </Empty>
+          </EmptyState>
         </>
       )}
     </main>

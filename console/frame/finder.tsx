@@ -1,11 +1,11 @@
 /** The "Go to" dialog: a search box that jumps to any screen, topic, group or search. */
 import { useSignal } from "@preact/signals";
-import { close, Modal } from "../parts/dialog.tsx";
-import { isFound } from "../parts/fields.tsx";
-import { go, link } from "../state/address.ts";
-import { useAnswer } from "../state/poll.ts";
-import { may } from "../state/session.ts";
-import { filterLine } from "../text/filter-line.ts";
+import { closeDialog, Modal } from "../parts/dialog.tsx";
+import { matchesFilterText } from "../parts/fields.tsx";
+import { navigate, pageUrl } from "../state/address.ts";
+import { useApiPoll } from "../state/poll.ts";
+import { hasPermission } from "../state/session.ts";
+import { formatFilterLine } from "../text/filter-line.ts";
 import { allowedScreens } from "./screens.ts";
 
 const NAMES_MAX = 8;
@@ -13,13 +13,13 @@ const SEARCH_CHARACTERS = 100;
 
 type Found = readonly [kind: string, name: string, href: string];
 
-export function Finder() {
+export function GoToDialog() {
   const text = useSignal("");
   const chosen = useSignal(0);
   const found = useFound(text.value.trim());
   const take = ([, , href]: Found): void => {
-    close();
-    go(href);
+    closeDialog();
+    navigate(href);
   };
   const onKeyDown = (event: KeyboardEvent): void => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
@@ -63,41 +63,53 @@ export function Finder() {
 }
 
 function useFound(text: string): Found[] {
-  const topics = useAnswer("listTopics", {}, Infinity).value?.topics ?? [];
-  const groups = useAnswer("listGroups", {}, Infinity).value?.groups ?? [];
-  const buckets = useAnswer("listBuckets", {}, Infinity).value?.buckets ?? [];
+  const topics = useApiPoll("listTopics", {}, Infinity).value?.topics ?? [];
+  const groups = useApiPoll("listGroups", {}, Infinity).value?.groups ?? [];
+  const buckets = useApiPoll("listBuckets", {}, Infinity).value?.buckets ?? [];
   const search = { search: text.slice(0, SEARCH_CHARACTERS) || undefined, limit: 50 };
-  const schedules = useAnswer("listSchedules", search, Infinity).value?.schedules ?? [];
-  const screens = allowedScreens().map(([name, { title }]): Found => ["screen", title, link(name)]);
+  const schedules = useApiPoll("listSchedules", search, Infinity).value?.schedules ?? [];
+  const screens = allowedScreens().map(([name, { title }]): Found => [
+    "screen",
+    title,
+    pageUrl(name),
+  ]);
   if (text === "") return screens;
   const names = [
     ...screens,
-    ...topics.map(({ topic }): Found => ["topic", topic, link("topic", { topic })]),
+    ...topics.map(({ topic }): Found => ["topic", topic, pageUrl("topic", { topic })]),
     ...groups.map(({ topic, group }): Found => [
       `group of ${topic}`,
       group,
-      link("group", { topic, group }),
+      pageUrl("group", { topic, group }),
     ]),
     ...schedules.map(({ topic, name }): Found => [
       `schedule of ${topic}`,
       name,
-      link("schedules", { search: name, of: topic, name }),
+      pageUrl("schedules", { search: name, of: topic, name }),
     ]),
-    ...buckets.map(({ name: bucket }): Found => ["bucket", bucket, link("documents", { bucket })]),
+    ...buckets.map(({ name: bucket }): Found => [
+      "bucket",
+      bucket,
+      pageUrl("documents", { bucket }),
+    ]),
   ];
   const searches: readonly (Found | false)[] = [
-    may("searchEvents") && ["event with this id", text, link("search", { id: text })],
-    may("searchEvents") && [
+    hasPermission("searchEvents") && ["event with this id", text, pageUrl("search", { id: text })],
+    hasPermission("searchEvents") && [
       "events with this id prefix",
       text,
-      link("search", { filter: filterLine({ prefix: text }) }),
+      pageUrl("search", { filter: formatFilterLine({ prefix: text }) }),
     ],
-    may("searchEvents") && ["events with this text or tag", text, link("search", { filter: text })],
-    may("listKeys") && ["keys", text, link("keys", { prefix: text })],
-    may("listSchedules") && ["schedules", text, link("schedules", { search: text })],
+    hasPermission("searchEvents") && [
+      "events with this text or tag",
+      text,
+      pageUrl("search", { filter: text }),
+    ],
+    hasPermission("listKeys") && ["keys", text, pageUrl("keys", { prefix: text })],
+    hasPermission("listSchedules") && ["schedules", text, pageUrl("schedules", { search: text })],
   ];
   const matching = names
-    .filter(([, name]) => isFound(text, name))
+    .filter(([, name]) => matchesFilterText(text, name))
     .sort((a, b) => a[1].length - b[1].length);
   return [...matching.slice(0, NAMES_MAX), ...searches.filter((each) => each !== false)];
 }

@@ -1,25 +1,27 @@
 /** The header of every page: search, namespace, time zone, user and connection status. */
-import { silentSince } from "../api/request.ts";
+import { unreachableSince } from "../api/request.ts";
 import { Button, Select } from "../parts/button.tsx";
-import { open } from "../parts/dialog.tsx";
-import { go, link, page } from "../state/address.ts";
-import { tick } from "../state/clock.ts";
+import { openDialog } from "../parts/dialog.tsx";
+import { navigate, pageUrl, currentPage } from "../state/address.ts";
+import { currentTime } from "../state/clock.ts";
 import { logOut, session } from "../state/session.ts";
 import { useShortcuts } from "../state/shortcuts.ts";
-import { duration } from "../text/figures.ts";
-import { city, offsetOf, viewerZone } from "../text/times.ts";
-import { Finder } from "./finder.tsx";
-import { innerPages } from "./screens.ts";
+import { formatDuration } from "../text/figures.ts";
+import { zoneCityName, formatUtcOffset, viewerZone } from "../text/times.ts";
+import { GoToDialog } from "./finder.tsx";
+import { detailPages } from "./screens.ts";
 
 export function Header() {
   const { user, isProtected, readOnly, namespace = "", namespaces = [] } = session.value ?? {};
-  const find = (): void => open(<Finder />);
+  const find = (): void => openDialog(<GoToDialog />);
   useShortcuts([{ key: "/", label: "search", run: find, isQuiet: true }]);
   const enter = (name: string): void =>
-    go(link(innerPages.get(page.value)?.[1] ?? page.value, { namespace: name }));
+    navigate(
+      pageUrl(detailPages.get(currentPage.value)?.[1] ?? currentPage.value, { namespace: name }),
+    );
   const names = [...new Set([namespace, ...namespaces])].sort();
-  const place = city(viewerZone);
-  const offset = offsetOf(Date.now(), viewerZone);
+  const place = zoneCityName(viewerZone);
+  const offset = formatUtcOffset(Date.now(), viewerZone);
   return (
     <header>
       <button type="button" class="find" onClick={find}>
@@ -45,13 +47,15 @@ export function Header() {
           </Button>
         </span>
       )}
-      <Pulse />
+      <ConnectionStatus />
     </header>
   );
 }
 
-function Pulse() {
-  const since = silentSince.value;
+function ConnectionStatus() {
+  const since = unreachableSince.value;
   if (since === undefined) return <span class="live">Live</span>;
-  return <b class="bad">No answer for {duration(Math.max(tick.value - since, 1000))}</b>;
+  return (
+    <b class="bad">No answer for {formatDuration(Math.max(currentTime.value - since, 1000))}</b>
+  );
 }

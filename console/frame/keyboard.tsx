@@ -1,15 +1,15 @@
 /** Registers the global keyboard shortcuts and renders the footer with the page's shortcuts. */
 import { Button } from "../parts/button.tsx";
-import { Dialog, open } from "../parts/dialog.tsx";
-import { moveFocus, tickFocused } from "../parts/table.tsx";
-import { go, goBack, link } from "../state/address.ts";
+import { Dialog, openDialog } from "../parts/dialog.tsx";
+import { moveFocus, toggleFocusedRow } from "../parts/table.tsx";
+import { navigate, goBack, pageUrl } from "../state/address.ts";
 import { shortcuts, useShortcuts } from "../state/shortcuts.ts";
 import type { Shortcut } from "../state/shortcuts.ts";
 import { allowedScreens } from "./screens.ts";
 
-export function Keyboard() {
+export function KeyboardShortcuts() {
   const help = (): void =>
-    open(
+    openDialog(
       <Dialog title="Keyboard shortcuts">
         <ul class="all-keys">{named(shortcuts.value)}</ul>
       </Dialog>,
@@ -17,13 +17,13 @@ export function Keyboard() {
   const everywhere: Shortcut[] = [
     { key: "j", label: "next row", run: () => moveFocus(1) },
     { key: "k", label: "previous row", run: () => moveFocus(-1) },
-    { key: "x", label: "select the row", run: tickFocused },
+    { key: "x", label: "select the row", run: toggleFocusedRow },
     { key: "Escape", label: "back", run: goBack },
     { key: "?", label: "shortcuts", run: help },
     ...allowedScreens().map(([name, { key, title }]) => ({
       key: `g ${key}`,
       label: title,
-      run: () => go(link(name)),
+      run: () => navigate(pageUrl(name)),
     })),
   ];
   useShortcuts(

@@ -3,7 +3,7 @@ import { useSignal } from "@preact/signals";
 import { toApiError } from "../api/request.ts";
 import type { ApiError } from "../api/request.ts";
 import { Field } from "../parts/fields.tsx";
-import { Head, Problem } from "../parts/layout.tsx";
+import { PageHeading, ErrorMessage } from "../parts/layout.tsx";
 import { logIn } from "../state/session.ts";
 import { Brand } from "./menu.tsx";
 
@@ -20,7 +20,7 @@ export function Login() {
   return (
     <main class="alone">
       <Brand />
-      <Head title="Log in" />
+      <PageHeading title="Log in" />
       <form onSubmit={onSubmit}>
         <Field
           label="User"
@@ -29,7 +29,7 @@ export function Login() {
           hint="Leave empty for the default user, whose password is set by --requirepass"
         />
         <Field label="Password" name="password" text={password} password="current-password" />
-        {error.value && <Problem error={error.value} />}
+        {error.value && <ErrorMessage error={error.value} />}
         <div class="actions">
           <button class="primary">Log in</button>
         </div>

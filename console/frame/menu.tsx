@@ -1,14 +1,14 @@
 /** The menu: the screens that the user may see. */
 import { Fragment } from "preact";
-import { link, page } from "../state/address.ts";
-import { useAnswer } from "../state/poll.ts";
+import { pageUrl, currentPage } from "../state/address.ts";
+import { useApiPoll } from "../state/poll.ts";
 import { session } from "../state/session.ts";
-import { count } from "../text/figures.ts";
-import { allowedScreens, innerPages } from "./screens.ts";
+import { formatCount } from "../text/figures.ts";
+import { allowedScreens, detailPages } from "./screens.ts";
 
 export function Menu() {
-  const { value: stats } = useAnswer("getStats", {}, 10_000);
-  const open = innerPages.get(page.value)?.[1] ?? page.value;
+  const { value: stats } = useApiPoll("getStats", {}, 10_000);
+  const open = detailPages.get(currentPage.value)?.[1] ?? currentPage.value;
   const shown = allowedScreens();
   // Server statistics cover all namespaces, so they are shown only if there is just one.
   const isAlone = session.value?.namespaces.length === 1;
@@ -21,10 +21,12 @@ export function Menu() {
       {shown.map(([name, { title, section }], at) => (
         <Fragment key={name}>
           {section !== (shown[at - 1]?.[1].section ?? "") && <span class="section">{section}</span>}
-          <a href={link(name)} aria-current={name === open ? "page" : undefined}>
+          <a href={pageUrl(name)} aria-current={name === open ? "page" : undefined}>
             {title}{" "}
             {!!figures[name] && (
-              <span class={name === "dead-letters" ? "bad" : "dim"}>{count(figures[name])}</span>
+              <span class={name === "dead-letters" ? "bad" : "dim"}>
+                {formatCount(figures[name])}
+              </span>
             )}
           </a>
         </Fragment>

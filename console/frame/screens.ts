@@ -4,7 +4,7 @@ import { taskOperations } from "../api/tasks.ts";
 import { DeadLetters } from "../pages/dead-letters/dead-letters.tsx";
 import { Documents } from "../pages/documents/documents.tsx";
 import { EventPage } from "../pages/events/event.tsx";
-import { Search } from "../pages/events/search.tsx";
+import { EventSearchPage } from "../pages/events/search.tsx";
 import { GroupPage } from "../pages/groups/group.tsx";
 import { Groups } from "../pages/groups/groups.tsx";
 import { Keys } from "../pages/keys/keys.tsx";
@@ -21,7 +21,7 @@ import { RunPage } from "../pages/workflows/run.tsx";
 import { WorkflowPage } from "../pages/workflows/workflow.tsx";
 import { Workflows } from "../pages/workflows/workflows.tsx";
 import { lazy } from "../parts/lazy.tsx";
-import { may, mayRun, maySeries } from "../state/session.ts";
+import { hasPermission, mayRunCommand, hasSeriesAccess } from "../state/session.ts";
 
 export interface Screen {
   readonly title: string;
@@ -43,40 +43,52 @@ const screen = (
 ): Screen => ({ section, key, title, Page, isAllowed });
 
 export const screens: ReadonlyMap<string, Screen> = new Map([
-  ["overview", screen("", ["o", "Overview", Overview], () => may("listTopics"))],
-  ["topics", screen("Events", ["t", "Topics", Topics], () => may("listTopics"))],
-  ["groups", screen("Events", ["g", "Groups", Groups], () => may("listGroups"))],
+  ["overview", screen("", ["o", "Overview", Overview], () => hasPermission("listTopics"))],
+  ["topics", screen("Events", ["t", "Topics", Topics], () => hasPermission("listTopics"))],
+  ["groups", screen("Events", ["g", "Groups", Groups], () => hasPermission("listGroups"))],
   [
     "dead-letters",
-    screen("Events", ["d", "Dead letters", DeadLetters], () => may("listDeadLetterErrors")),
+    screen("Events", ["d", "Dead letters", DeadLetters], () =>
+      hasPermission("listDeadLetterErrors"),
+    ),
   ],
-  ["schedules", screen("Events", ["s", "Schedules", Schedules], () => may("listSchedules"))],
-  ["workflows", screen("Events", ["w", "Workflows", Workflows], () => may("listWorkflowRuns"))],
-  ["series", screen("Data", ["i", "Time series", SeriesPage], () => maySeries("read"))],
-  ["keys", screen("Data", ["k", "Keys", Keys], () => may("listKeys"))],
-  ["maps", screen("Data", ["m", "Maps", Maps], () => mayRun("zgetrange"))],
-  ["documents", screen("Data", ["b", "Documents", Documents], () => may("listBuckets"))],
+  [
+    "schedules",
+    screen("Events", ["s", "Schedules", Schedules], () => hasPermission("listSchedules")),
+  ],
+  [
+    "workflows",
+    screen("Events", ["w", "Workflows", Workflows], () => hasPermission("listWorkflowRuns")),
+  ],
+  ["series", screen("Data", ["i", "Time series", SeriesPage], () => hasSeriesAccess("read"))],
+  ["keys", screen("Data", ["k", "Keys", Keys], () => hasPermission("listKeys"))],
+  ["maps", screen("Data", ["m", "Maps", Maps], () => mayRunCommand("zgetrange"))],
+  ["documents", screen("Data", ["b", "Documents", Documents], () => hasPermission("listBuckets"))],
   [
     "activity",
     screen(
       "Server",
       ["a", "Activity", Activity],
-      () => may(taskOperations.list) || may("listChanges"),
+      () => hasPermission(taskOperations.list) || hasPermission("listChanges"),
     ),
   ],
-  ["queries", screen("Server", ["q", "Queries", Queries], () => may("listQueries"))],
+  ["queries", screen("Server", ["q", "Queries", Queries], () => hasPermission("listQueries"))],
   [
     "users",
-    screen("Server", ["u", "Users", Users], () => mayRun("acl|list") || maySeries("admin")),
+    screen(
+      "Server",
+      ["u", "Users", Users],
+      () => mayRunCommand("acl|list") || hasSeriesAccess("admin"),
+    ),
   ],
-  ["nodes", screen("Server", ["n", "Nodes", Nodes], () => may("getServer"))],
+  ["nodes", screen("Server", ["n", "Nodes", Nodes], () => hasPermission("getServer"))],
 ]);
 
 /** The pages that have no menu item, each with the menu item to highlight while it is open. */
-export const innerPages: ReadonlyMap<string, readonly [FunctionComponent, string]> = new Map([
+export const detailPages: ReadonlyMap<string, readonly [FunctionComponent, string]> = new Map([
   ["topic", [TopicPage, "topics"]],
   ["event", [EventPage, "topics"]],
-  ["search", [Search, "topics"]],
+  ["search", [EventSearchPage, "topics"]],
   ["group", [GroupPage, "groups"]],
   ["workflow", [WorkflowPage, "workflows"]],
   ["run", [RunPage, "workflows"]],

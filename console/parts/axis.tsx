@@ -4,31 +4,31 @@
  * line, so the states can be distinguished without colour.
  */
 import { useSignal } from "@preact/signals";
-import { call } from "../api/call.ts";
+import { callApi } from "../api/call.ts";
 import { readTimeline } from "../api/timeline-pages.ts";
 import type { Timeline } from "../api/timeline-pages.ts";
-import { param } from "../state/address.ts";
-import { now, tick } from "../state/clock.ts";
+import { urlParam } from "../state/address.ts";
+import { now, currentTime } from "../state/clock.ts";
 import { usePoll } from "../state/poll.ts";
 import type { Poll } from "../state/poll.ts";
-import { may } from "../state/session.ts";
-import { count, rate } from "../text/figures.ts";
-import { rateIn, rateScale } from "../text/rate-scale.ts";
-import { linearAxis, logAxis, placeOf, ticksOf } from "../text/time-scale.ts";
+import { hasPermission } from "../state/session.ts";
+import { formatCount, formatRate } from "../text/figures.ts";
+import { ratePerSecond, rateScale } from "../text/rate-scale.ts";
+import { linearAxis, logAxis, axisPosition, ticksOf } from "../text/time-scale.ts";
 import type { Axis } from "../text/time-scale.ts";
-import { moment, written } from "../text/times.ts";
+import { formatShortTime, formatTime } from "../text/times.ts";
 import { useWidth } from "./use-width.ts";
 
-export const kinds = ["done", "waiting", "due", "dead"] as const;
-export type Counts = Readonly<Record<(typeof kinds)[number], readonly number[]>>;
+export const timelineStates = ["done", "waiting", "due", "dead"] as const;
+export type TimelineCounts = Readonly<Record<(typeof timelineStates)[number], readonly number[]>>;
 
-export interface Span {
+export interface TimeSpan {
   readonly from: number;
   readonly to: number;
 }
 
 export function chosenAxis(): Axis {
-  return param("axis") === "linear" ? linearAxis : logAxis;
+  return urlParam("axis") === "linear" ? linearAxis : logAxis;
 }
 
 export function useTimeline(
@@ -38,17 +38,23 @@ export function useTimeline(
   const bins = innerWidth < 720 ? 60 : 150;
   const load = (signal: AbortSignal): Promise<Timeline> => {
     const span = { from: now() + axis.from, to: now() + axis.to, scale: axis.scale, bins };
-    return readTimeline({ ...more, ...span }, (query) => call("getTimeline", query, signal));
+    return readTimeline({ ...more, ...span }, (query) => callApi("getTimeline", query, signal));
   };
-  return usePoll(["timeline", axis, more], may("getTimeline") ? load : undefined, 5000);
+  return usePoll(["timeline", axis, more], hasPermission("getTimeline") ? load : undefined, 5000);
 }
 
 /**
  * Renders the time labels and the current time. `hasScale` leaves space for a lane's rate scale.
  */
-export function Ticks({ axis, hasScale }: { readonly axis: Axis; readonly hasScale?: boolean }) {
+export function AxisTicks({
+  axis,
+  hasScale,
+}: {
+  readonly axis: Axis;
+  readonly hasScale?: boolean;
+}) {
   const [element, width] = useWidth();
-  const left = (distance: number) => ({ left: `${placeOf(axis, distance) * 100}%` });
+  const left = (distance: number) => ({ left: `${axisPosition(axis, distance) * 100}%` });
   return (
     <div ref={element} class={hasScale ? "ticks scaled" : "ticks"}>
       {ticksOf(axis, width).map(({ distance, label }) => (
@@ -56,27 +62,27 @@ export function Ticks({ axis, hasScale }: { readonly axis: Axis; readonly hasSca
           {label}
         </span>
       ))}
-      <b style={left(0)}>{written(tick.value, "clock")}</b>
+      <b style={left(0)}>{formatTime(currentTime.value, "clock")}</b>
     </div>
   );
 }
 
 interface LaneProps {
   readonly axis: Axis;
-  readonly bins: readonly Span[];
-  readonly counts: Counts | undefined;
+  readonly bins: readonly TimeSpan[];
+  readonly counts: TimelineCounts | undefined;
   readonly height: number;
-  readonly selected?: Span | undefined;
+  readonly selected?: TimeSpan | undefined;
   /** Called when the user drags across bins or clicks one bin. */
-  readonly onSelect: (span: Span) => void;
+  readonly onSelect: (span: TimeSpan) => void;
 }
 
-export function Lane({ axis, bins, counts, height, selected, onSelect }: LaneProps) {
+export function TimelineLane({ axis, bins, counts, height, selected, onSelect }: LaneProps) {
   const [element, width] = useWidth();
   const over = useSignal<number>();
   const begun = useSignal<number>();
-  const time = tick.value;
-  const x = (at: number): number => Math.min(Math.max(placeOf(axis, at - time), 0), 1) * width;
+  const time = currentTime.value;
+  const x = (at: number): number => Math.min(Math.max(axisPosition(axis, at - time), 0), 1) * width;
   const binAt = ({ clientX }: PointerEvent): number => {
     const place = clientX - (element.current?.getBoundingClientRect().left ?? 0);
     return Math.max(
@@ -88,7 +94,7 @@ export function Lane({ axis, bins, counts, height, selected, onSelect }: LanePro
     over.value === undefined ? [] : [begun.value ?? over.value, over.value].sort((a, b) => a - b);
   const [first, last] = ends.map((at) => bins[at]);
   const pointed = first && last && { from: first.from, to: last.to };
-  const shade = (span: Span | undefined, kind: string) =>
+  const shade = (span: TimeSpan | undefined, kind: string) =>
     span && (
       <rect
         class={kind}
@@ -122,14 +128,14 @@ export function Lane({ axis, bins, counts, height, selected, onSelect }: LanePro
         <rect class="now" x={x(time) - 0.75} width={1.5} height={height} />
       </svg>
       {pointed && counts && (
-        <Tip span={pointed} counts={counts} ends={ends} place={x(pointed.to) / width} />
+        <Tooltip span={pointed} counts={counts} ends={ends} place={x(pointed.to) / width} />
       )}
     </div>
   );
 }
 
 interface BarsProps extends Pick<LaneProps, "bins" | "height"> {
-  readonly counts: Counts;
+  readonly counts: TimelineCounts;
   readonly x: (time: number) => number;
 }
 
@@ -142,8 +148,8 @@ function Bars({ counts, bins, x, height }: BarsProps) {
   const line = Math.round(height * 0.78);
   const room = line - HEADROOM;
   const rates = bins.map((bin, at) => {
-    const [done = 0, waiting = 0, due = 0, dead = 0] = kinds.map((kind) =>
-      rateIn(bin, counts[kind][at] ?? 0),
+    const [done = 0, waiting = 0, due = 0, dead = 0] = timelineStates.map((kind) =>
+      ratePerSecond(bin, counts[kind][at] ?? 0),
     );
     return { bin, done, waiting, due, dead, total: done + waiting + due };
   });
@@ -156,7 +162,7 @@ function Bars({ counts, bins, x, height }: BarsProps) {
     const bar = (top: number, length: number): string =>
       `M${start} ${top.toFixed(1)}h${width}v${length.toFixed(1)}H${start}z`;
     let top = line;
-    for (const kind of kinds) {
+    for (const kind of timelineStates) {
       if (of[kind] === 0) continue;
       const exact =
         kind === "dead"
@@ -182,41 +188,44 @@ function Bars({ counts, bins, x, height }: BarsProps) {
           </g>
         );
       })}
-      {kinds.map((kind) => (
+      {timelineStates.map((kind) => (
         <path class={kind} d={paths[kind]} />
       ))}
     </>
   );
 }
 
-export const kindNames = {
+export const timelineStateLabels = {
   done: "done",
   waiting: "due, still waiting",
   due: "due later",
   dead: "dead letters",
 } as const;
 
-function Tip({
+function Tooltip({
   span,
   counts,
   ends: [first = 0, last = 0],
   place,
 }: {
-  readonly span: Span;
-  readonly counts: Counts;
+  readonly span: TimeSpan;
+  readonly counts: TimelineCounts;
   readonly ends: readonly number[];
   readonly place: number;
 }) {
-  const figures = kinds.map(
+  const figures = timelineStates.map(
     (kind) => [kind, counts[kind].slice(first, last + 1).reduce((a, b) => a + b, 0)] as const,
   );
   const told = figures
     .filter(([, value]) => value > 0)
-    .map(([kind, value]) => `${count(value)} ${kindNames[kind]} (${rate(rateIn(span, value))})`);
+    .map(
+      ([kind, value]) =>
+        `${formatCount(value)} ${timelineStateLabels[kind]} (${formatRate(ratePerSecond(span, value))})`,
+    );
   return (
     <div class="tip" style={{ left: `${place * 100}%`, translate: `${-place * 100}%` }}>
       <b>
-        {moment(span.from, now())} – {moment(span.to, now())}
+        {formatShortTime(span.from, now())} – {formatShortTime(span.to, now())}
       </b>{" "}
       {told.join(" · ") || "nothing"}
     </div>

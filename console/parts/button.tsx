@@ -36,7 +36,7 @@ interface ChoiceProps<Value> {
 }
 
 /** A group of toggle buttons for choosing among a few options. */
-export function Choice<Value>({ label, options, value, onChange }: ChoiceProps<Value>) {
+export function ToggleGroup<Value>({ label, options, value, onChange }: ChoiceProps<Value>) {
   return (
     <div class="choice" role="group" aria-label={label}>
       {options.map(([each, text]) => (

@@ -1,8 +1,8 @@
 /** A line chart over time. Lines differ in dash pattern as well as in colour. */
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
-import { duration, measured, scaleLabels } from "../text/figures.ts";
-import { tickLabel, written } from "../text/times.ts";
+import { formatDuration, formatChartValue, scaleLabels } from "../text/figures.ts";
+import { tickLabel, formatTime } from "../text/times.ts";
 import { useWidth } from "./use-width.ts";
 
 const dashes = [[], [8, 4], [2, 3], [10, 3, 2, 3], [4, 4]];
@@ -84,8 +84,8 @@ function timeTicks(_: uPlot, times: number[]): string[] {
 
 function optionsOf({ lines, height, isDuration }: ChartProps, kept: Kept): uPlot.Options {
   const format = isDuration
-    ? (seconds: number) => (seconds === 0 ? "0" : duration(seconds * 1000))
-    : measured;
+    ? (seconds: number) => (seconds === 0 ? "0" : formatDuration(seconds * 1000))
+    : formatChartValue;
   const colour = (name: string) => () =>
     getComputedStyle(document.body).getPropertyValue(`--${name}`);
   const axis = {
@@ -118,7 +118,7 @@ function optionsOf({ lines, height, isDuration }: ChartProps, kept: Kept): uPlot
     cursor: { hover: { prox: nearness } },
     ...(isDuration && { scales: { y: { range: (_, __, most) => [0, Math.max(most * 1.1, 1)] } } }),
     series: [
-      { label: "Time", value: (_, time) => (time === null ? "" : written(time, "full")) },
+      { label: "Time", value: (_, time) => (time === null ? "" : formatTime(time, "full")) },
       ...series,
     ],
     axes: [

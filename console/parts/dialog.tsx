@@ -5,27 +5,27 @@ import { signal, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { ApiError, toApiError } from "../api/request.ts";
-import { tell } from "../state/notices.ts";
-import { changed } from "../state/poll.ts";
+import { showNotice } from "../state/notices.ts";
+import { refreshAfterMutation } from "../state/poll.ts";
 import { Button } from "./button.tsx";
 import { Field } from "./fields.tsx";
-import { Problem } from "./layout.tsx";
+import { ErrorMessage } from "./layout.tsx";
 
 /** To change more than this many items, the user must type the count as confirmation. */
-const CAREFUL_ABOVE = 100;
+const TYPED_CONFIRMATION_THRESHOLD = 100;
 
-export const dialog = signal<ComponentChildren>(undefined);
+export const currentDialog = signal<ComponentChildren>(undefined);
 
-export function open(content: ComponentChildren): void {
-  dialog.value = content;
+export function openDialog(content: ComponentChildren): void {
+  currentDialog.value = content;
 }
 
-export function close(): void {
-  dialog.value = undefined;
+export function closeDialog(): void {
+  currentDialog.value = undefined;
 }
 
 /** Returns the value of the form field with the given name. */
-export type Form = (name: string) => string;
+export type FormValueGetter = (name: string) => string;
 
 interface DialogProps {
   readonly title: string;
@@ -36,27 +36,31 @@ interface DialogProps {
   /** A name that the user must type to confirm, or the number of affected items. */
   readonly confirm?: string | number | undefined;
   /** Performs the action and resolves with a success message, or with "" to show none. */
-  readonly onSubmit?: (form: Form) => Promise<string>;
+  readonly onSubmit?: (form: FormValueGetter) => Promise<string>;
 }
 
 export function Dialog({ title, children, action, isDanger, confirm, onSubmit }: DialogProps) {
   const error = useSignal<ApiError>();
   const isBusy = useSignal(false);
   const word =
-    typeof confirm !== "number" ? confirm : confirm > CAREFUL_ABOVE ? `${confirm}` : undefined;
+    typeof confirm !== "number"
+      ? confirm
+      : confirm > TYPED_CONFIRMATION_THRESHOLD
+        ? `${confirm}`
+        : undefined;
   const submit = async (element: HTMLFormElement): Promise<void> => {
     if (isBusy.value || action === undefined || onSubmit === undefined) return;
     const data = new FormData(element);
-    const shown = dialog.peek();
-    const form: Form = (name) => String(data.get(name) ?? "");
+    const shown = currentDialog.peek();
+    const form: FormValueGetter = (name) => String(data.get(name) ?? "");
     isBusy.value = true;
     try {
       const typed =
         typeof confirm === "number" ? form("confirm").replaceAll(/\s/g, "") : form("confirm");
       if (word !== undefined && typed !== word) throw new ApiError("", `Type ${word} to confirm`);
-      tell(await onSubmit(form));
-      if (dialog.peek() === shown) close();
-      changed();
+      showNotice(await onSubmit(form));
+      if (currentDialog.peek() === shown) closeDialog();
+      refreshAfterMutation();
     } catch (thrown) {
       error.value = toApiError(thrown);
     }
@@ -73,9 +77,9 @@ export function Dialog({ title, children, action, isDanger, confirm, onSubmit }:
       >
         {children}
         {word !== undefined && <Field label={`Type ${word}`} name="confirm" />}
-        {error.value && <Problem error={error.value} />}
+        {error.value && <ErrorMessage error={error.value} />}
         <div class="actions">
-          <Button onClick={close}>Close</Button>
+          <Button onClick={closeDialog}>Close</Button>
           {action !== undefined && (
             <button class={isDanger ? "danger" : "primary"} aria-busy={isBusy.value}>
               {action}
@@ -94,8 +98,8 @@ interface Question extends Pick<DialogProps, "title" | "confirm"> {
 }
 
 /** Opens a confirmation dialog for an action that cannot be undone. */
-export function askFirst({ text, ...question }: Question, work: () => Promise<string>): void {
-  open(
+export function confirmAction({ text, ...question }: Question, work: () => Promise<string>): void {
+  openDialog(
     <Dialog {...question} isDanger onSubmit={work}>
       {text && <p>{text}</p>}
     </Dialog>,
@@ -115,7 +119,7 @@ export function Modal({ title, children }: Pick<DialogProps, "title" | "children
       });
   }, []);
   return (
-    <dialog ref={element} aria-labelledby={id} onClose={close}>
+    <dialog ref={element} aria-labelledby={id} onClose={closeDialog}>
       <h2 id={id}>{title}</h2>
       {children}
     </dialog>

@@ -1,15 +1,15 @@
 /** The labels of a linear time axis: its start, and the time since then. */
 import { now } from "../state/clock.ts";
-import { duration } from "../text/figures.ts";
-import { moment } from "../text/times.ts";
+import { formatDuration } from "../text/figures.ts";
+import { formatShortTime } from "../text/times.ts";
 
 export function ElapsedTicks({ from, length }: { readonly from: number; readonly length: number }) {
   return (
     <div class="ticks">
-      <b class="first">{moment(from, now())}</b>
+      <b class="first">{formatShortTime(from, now())}</b>
       {[0.3, 0.6, 0.9].map((share) => (
         <span aria-hidden="true" style={{ left: `${share * 100}%` }}>
-          +{duration(share * length)}
+          +{formatDuration(share * length)}
         </span>
       ))}
     </div>

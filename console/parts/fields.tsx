@@ -3,12 +3,12 @@ import { useSignal } from "@preact/signals";
 import type { Signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useRef } from "preact/hooks";
-import { here, param, replace } from "../state/address.ts";
+import { currentUrlWith, urlParam, replaceUrl } from "../state/address.ts";
 import type { Params } from "../state/address.ts";
 import { now } from "../state/clock.ts";
 import { useShortcuts } from "../state/shortcuts.ts";
-import { distance, written } from "../text/times.ts";
-import { parseDuration, parseTime, timeForms } from "../text/typed-times.ts";
+import { formatRelativeTime, formatTime } from "../text/times.ts";
+import { parseDuration, parseTime, timeInputExamples } from "../text/typed-times.ts";
 
 const TYPING_MS = 250;
 
@@ -84,19 +84,20 @@ export function TimeField(props: FieldProps & { readonly side?: "last" }) {
   const time = parseTime(text.value, now(), props.side);
   const hint =
     time === undefined
-      ? (props.hint ?? `Such as ${timeForms}`)
-      : `${written(time, "full")}, ${distance(time, now())}`;
+      ? (props.hint ?? `Such as ${timeInputExamples}`)
+      : `${formatTime(time, "full")}, ${formatRelativeTime(time, now())}`;
   return <Field {...props} text={text} hint={hint} />;
 }
 
 /** Parses the value of a `TimeField`. Throws a user-facing error if it is invalid. */
-export function typedTime(text: string, side?: "last"): number {
+export function parseTimeField(text: string, side?: "last"): number {
   const time = parseTime(text, now(), side);
-  if (time === undefined) throw new Error(`"${text}" is not a valid time: expected ${timeForms}`);
+  if (time === undefined)
+    throw new Error(`"${text}" is not a valid time: expected ${timeInputExamples}`);
   return time;
 }
 
-export function typedDuration(label: string, text: string): number {
+export function parseDurationField(label: string, text: string): number {
   const ms = parseDuration(text);
   if (ms === undefined)
     throw new Error(`${label} is "${text}": expected a duration such as 30 s or 2 h`);
@@ -104,7 +105,7 @@ export function typedDuration(label: string, text: string): number {
 }
 
 /** Parses a number field. Returns undefined if it is empty, and throws if it is invalid. */
-export function typedNumber(label: string, text: string): number | undefined {
+export function parseNumberField(label: string, text: string): number | undefined {
   const digits = text.replaceAll(/\s/g, "");
   if (digits === "") return undefined;
   if (!/^-?\d+(?:\.\d+)?$/.test(digits))
@@ -123,10 +124,10 @@ interface FilterProps {
   readonly isSecond?: boolean;
 }
 
-export function Filter({ label, name, example, resets, isSecond }: FilterProps) {
+export function FilterInput({ label, name, example, resets, isSecond }: FilterProps) {
   const input = useRef<HTMLInputElement>(null);
   const timer = useRef<number>(undefined);
-  const value = param(name) ?? "";
+  const value = urlParam(name) ?? "";
   useEffect(() => {
     if (input.current !== null && timer.current === undefined) input.current.value = value;
   }, [value]);
@@ -136,7 +137,7 @@ export function Filter({ label, name, example, resets, isSecond }: FilterProps) 
     clearTimeout(timer.current);
     timer.current = setTimeout(() => {
       timer.current = undefined;
-      replace(here({ ...resets, [name]: input.current?.value }));
+      replaceUrl(currentUrlWith({ ...resets, [name]: input.current?.value }));
     }, TYPING_MS);
   };
   return (
@@ -153,6 +154,6 @@ export function Filter({ label, name, example, resets, isSecond }: FilterProps) 
 }
 
 /** Returns whether any of the names contains the filter text, ignoring case. */
-export function isFound(typed: string | undefined, ...names: readonly string[]): boolean {
+export function matchesFilterText(typed: string | undefined, ...names: readonly string[]): boolean {
   return names.some((name) => name.toLowerCase().includes(typed?.trim().toLowerCase() ?? ""));
 }

@@ -1,10 +1,10 @@
 /** The basic layout components: headings, sections, tabs, and loading and error states. */
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
-import { NO_ANSWER } from "../api/request.ts";
+import { NO_RESPONSE_CODE } from "../api/request.ts";
 import type { ApiError } from "../api/request.ts";
 import type { Poll } from "../state/poll.ts";
-import { count } from "../text/figures.ts";
+import { formatCount } from "../text/figures.ts";
 import { Button } from "./button.tsx";
 
 interface Titled {
@@ -14,7 +14,7 @@ interface Titled {
 }
 
 /** Renders the page heading. `name` overrides `title` in the browser tab and history. */
-export function Head({ title, name, children }: Titled & { readonly name?: string }) {
+export function PageHeading({ title, name, children }: Titled & { readonly name?: string }) {
   const tab = name ?? String(title);
   useEffect(() => void (document.title = `${tab} · CronosDB`), [tab]);
   return (
@@ -53,7 +53,7 @@ export function Tabs({ label, tabs }: { readonly label: string; readonly tabs: r
     <nav class="tabs" aria-label={label}>
       {tabs.map(({ title, href, isOpen, figure }) => (
         <a href={href} aria-current={isOpen ? "page" : undefined}>
-          {title} {figure !== undefined && <span class="dim">{count(figure)}</span>}
+          {title} {figure !== undefined && <span class="dim">{formatCount(figure)}</span>}
         </a>
       ))}
     </nav>
@@ -61,7 +61,7 @@ export function Tabs({ label, tabs }: { readonly label: string; readonly tabs: r
 }
 
 /** Renders a list of labelled values and omits the empty ones. */
-export function Facts({
+export function PropertyList({
   facts,
 }: {
   readonly facts: readonly (readonly [string, ComponentChildren])[];
@@ -79,7 +79,7 @@ export function Facts({
   );
 }
 
-export function Empty({ children }: { readonly children: ComponentChildren }) {
+export function EmptyState({ children }: { readonly children: ComponentChildren }) {
   return <div class="empty">{children}</div>;
 }
 
@@ -92,7 +92,7 @@ export function Code({ children, kind }: { readonly children: string; readonly k
 }
 
 /** Shows an error message inline, with an optional retry button. */
-export function Problem({
+export function ErrorMessage({
   error,
   retry,
 }: {
@@ -116,11 +116,11 @@ interface LoadedProps<T> {
  * Renders a poll's value, or its loading or error state. Stale data stays visible while the server
  * is unreachable, and the header shows for how long.
  */
-export function Loaded<T>({ poll, children }: LoadedProps<T>) {
+export function PollResult<T>({ poll, children }: LoadedProps<T>) {
   const { value, error, load, refresh } = poll;
-  if (load === undefined) return <Empty>You do not have permission to view this.</Empty>;
-  if (error !== undefined && (value === undefined || error.code !== NO_ANSWER)) {
-    return <Problem error={error} retry={refresh} />;
+  if (load === undefined) return <EmptyState>You do not have permission to view this.</EmptyState>;
+  if (error !== undefined && (value === undefined || error.code !== NO_RESPONSE_CODE)) {
+    return <ErrorMessage error={error} retry={refresh} />;
   }
   return value === undefined ? <Loading /> : <>{children(value)}</>;
 }

@@ -2,7 +2,7 @@
 import { signal } from "@preact/signals";
 import type { FunctionComponent } from "preact";
 import { ApiError } from "../api/request.ts";
-import { Loading, Problem } from "./layout.tsx";
+import { Loading, ErrorMessage } from "./layout.tsx";
 
 export function lazy<Props extends object>(
   load: () => Promise<FunctionComponent<Props>>,
@@ -20,6 +20,6 @@ export function lazy<Props extends object>(
       "",
       "This part could not be loaded. The server may have been upgraded.",
     );
-    return <Problem error={error} retry={() => location.reload()} />;
+    return <ErrorMessage error={error} retry={() => location.reload()} />;
   };
 }

@@ -2,11 +2,11 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import type { Timeline } from "../api/timeline-pages.ts";
-import { here, replace } from "../state/address.ts";
-import { count, rate, sum } from "../text/figures.ts";
-import { rateIn } from "../text/rate-scale.ts";
-import { chosenAxis, kindNames, kinds } from "./axis.tsx";
-import { Choice } from "./button.tsx";
+import { currentUrlWith, replaceUrl } from "../state/address.ts";
+import { formatCount, formatRate, sum } from "../text/figures.ts";
+import { ratePerSecond } from "../text/rate-scale.ts";
+import { chosenAxis, timelineStateLabels, timelineStates } from "./axis.tsx";
+import { ToggleGroup } from "./button.tsx";
 import { Table } from "./table.tsx";
 import type { Column } from "./table.tsx";
 import { Time } from "./time.tsx";
@@ -40,17 +40,22 @@ export function AxisLegend() {
     ["linear", "Linear"],
   ] as const;
   const choose = (scale: string): void =>
-    replace(here({ axis: scale === "log" ? undefined : scale }));
+    replaceUrl(currentUrlWith({ axis: scale === "log" ? undefined : scale }));
   return (
     <>
-      <Legend marks={kindNames} />
-      <Choice label="Time axis" options={options} value={chosenAxis().scale} onChange={choose} />
+      <Legend marks={timelineStateLabels} />
+      <ToggleGroup
+        label="Time axis"
+        options={options}
+        value={chosenAxis().scale}
+        onChange={choose}
+      />
     </>
   );
 }
 
 /** A collapsible table view of a chart. Its content is rendered only while it is expanded. */
-export function AsTable({ children }: { readonly children: () => ComponentChildren }) {
+export function CollapsibleTable({ children }: { readonly children: () => ComponentChildren }) {
   const isOpen = useSignal(false);
   return (
     <details onToggle={(event) => (isOpen.value = event.currentTarget.open)}>
@@ -66,18 +71,24 @@ export function BinsTable({ bins }: { readonly bins: readonly Bin[] }) {
   const columns: Column<Bin>[] = [
     { title: "From", cell: ({ from }) => <Time at={from} /> },
     { title: "To", cell: ({ to }) => <Time at={to} /> },
-    ...kinds.map(
+    ...timelineStates.map(
       (kind) =>
-        ({ title: kindNames[kind], kind: "number", cell: (bin: Bin) => count(bin[kind]) }) as const,
+        ({
+          title: timelineStateLabels[kind],
+          kind: "number",
+          cell: (bin: Bin) => formatCount(bin[kind]),
+        }) as const,
     ),
     {
       title: "Rate",
       kind: "number",
-      cell: (bin) => rate(rateIn(bin, sum(kinds.map((kind) => bin[kind])))),
+      cell: (bin) => formatRate(ratePerSecond(bin, sum(timelineStates.map((kind) => bin[kind])))),
     },
   ];
-  const rows = () => bins.filter((bin) => kinds.some((kind) => bin[kind] > 0));
+  const rows = () => bins.filter((bin) => timelineStates.some((kind) => bin[kind] > 0));
   return (
-    <AsTable>{() => <Table label="Events by time" columns={columns} rows={rows()} />}</AsTable>
+    <CollapsibleTable>
+      {() => <Table label="Events by time" columns={columns} rows={rows()} />}
+    </CollapsibleTable>
   );
 }

@@ -1,16 +1,16 @@
 /** A table that loads the next page when its end scrolls into view. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import type { Pages } from "../state/paging.ts";
+import type { PagedList } from "../state/paging.ts";
 import { usePoll } from "../state/poll.ts";
-import { count } from "../text/figures.ts";
+import { formatCount } from "../text/figures.ts";
 import { Button } from "./button.tsx";
-import { Empty, Loading, Problem } from "./layout.tsx";
+import { EmptyState, Loading, ErrorMessage } from "./layout.tsx";
 import { Table } from "./table.tsx";
 import type { TableProps } from "./table.tsx";
 
 interface PagedProps<Row> extends Omit<TableProps<Row>, "rows"> {
-  readonly pages: Pages<Row>;
+  readonly pages: PagedList<Row>;
   readonly keyOf: (row: Row) => string;
   readonly empty: ComponentChildren;
   /** If set, the first page is polled for new rows, with this value as the cache key. */
@@ -41,12 +41,12 @@ export function PagedTable<Row>({ pages, empty, watched, ...table }: PagedProps<
       {rows.length > 0 && <Table {...table} rows={rows} />}
       <div ref={end}>
         {error ? (
-          <Problem error={error} retry={pages.more} />
+          <ErrorMessage error={error} retry={pages.more} />
         ) : next === undefined ? (
-          rows.length === 0 && <Empty>{empty}</Empty>
+          rows.length === 0 && <EmptyState>{empty}</EmptyState>
         ) : (
           <p class="more" aria-busy={phase === "loading"}>
-            {scanned > items.length && `Scanned ${count(scanned)} so far. `}
+            {scanned > items.length && `Scanned ${formatCount(scanned)} so far. `}
             <Button onClick={pages.more}>Continue</Button>
           </p>
         )}
@@ -78,7 +78,7 @@ function NewRows<Row>({
     <div class="new-rows">
       {(added > 0 || isOutdated) && items.length > 0 && (
         <Button onClick={pages.restart}>
-          {added > 0 ? `${count(added)}${added === 100 ? "+" : ""} new` : "List changed"}
+          {added > 0 ? `${formatCount(added)}${added === 100 ? "+" : ""} new` : "List changed"}
         </Button>
       )}
     </div>

@@ -44,7 +44,7 @@ export function Table<Row>(props: TableProps<Row>) {
   const body = useRef<HTMLTableSectionElement>(null);
   const { first, height } = useWindow(body, rows.length);
   const columns = [
-    selection && keyOf && tickColumn({ rows, keyOf, selection }),
+    selection && keyOf && checkboxColumn({ rows, keyOf, selection }),
     ...props.columns,
   ].filter((each) => !!each);
   const gap = (length: number) =>
@@ -107,7 +107,7 @@ function classOf({
   return isSpare ? `${kind} spare` : kind;
 }
 
-function tickColumn<Row>({
+function checkboxColumn<Row>({
   rows,
   keyOf,
   selection,
@@ -164,7 +164,7 @@ export function moveFocus(step: 1 | -1): void {
   (row?.querySelector("a") ?? row?.querySelector<HTMLElement>("input, button"))?.focus();
 }
 
-export function tickFocused(): void {
+export function toggleFocusedRow(): void {
   focusedRow()?.querySelector<HTMLElement>("input[type=checkbox]")?.click();
 }
 

@@ -1,7 +1,7 @@
 /** Displays times in the viewer's time zone, with UTC in the tooltip. */
-import { now, tick } from "../state/clock.ts";
-import { duration } from "../text/figures.ts";
-import { distance, isHeld, moment, written } from "../text/times.ts";
+import { now, currentTime } from "../state/clock.ts";
+import { formatDuration } from "../text/figures.ts";
+import { formatRelativeTime, isHeldDueTime, formatShortTime, formatTime } from "../text/times.ts";
 import { LATE_MS } from "../pages/groups/diagnosis.ts";
 
 interface TimeProps {
@@ -9,30 +9,38 @@ interface TimeProps {
 }
 
 export function Time({ at }: TimeProps) {
-  return at === undefined ? <None /> : <time title={titleOf(at)}>{moment(at, now())}</time>;
+  return at === undefined ? (
+    <NoValue />
+  ) : (
+    <time title={titleOf(at)}>{formatShortTime(at, now())}</time>
+  );
 }
 
 /** Shows a relative time, such as "in 18 min" or "5 s ago". */
-export function Distance({ at }: TimeProps) {
-  return at === undefined ? <None /> : <time title={titleOf(at)}>{distance(at, tick.value)}</time>;
+export function RelativeTime({ at }: TimeProps) {
+  return at === undefined ? (
+    <NoValue />
+  ) : (
+    <time title={titleOf(at)}>{formatRelativeTime(at, currentTime.value)}</time>
+  );
 }
 
 /** Shows the time elapsed since `at`, highlighted if it exceeds LATE_MS. */
 export function Age({ at }: TimeProps) {
-  if (at === undefined) return <None />;
-  const ms = Math.max(tick.value - at, 100);
+  if (at === undefined) return <NoValue />;
+  const ms = Math.max(currentTime.value - at, 100);
   return (
     <time class={ms > LATE_MS ? "bad" : undefined} title={titleOf(at)}>
-      {duration(ms)}
+      {formatDuration(ms)}
     </time>
   );
 }
 
-export function None() {
+export function NoValue() {
   return <span class="dim">–</span>;
 }
 
 function titleOf(at: number): string {
-  if (isHeld(at)) return "Waits for a batch, a signal or another run, not for a time";
-  return `${written(at, "full")}\n${new Date(at).toISOString()}`;
+  if (isHeldDueTime(at)) return "Waits for a batch, a signal or another run, not for a time";
+  return `${formatTime(at, "full")}\n${new Date(at).toISOString()}`;
 }

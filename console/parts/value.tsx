@@ -5,12 +5,12 @@ import { useSignal } from "@preact/signals";
 import { download } from "../state/take-away.ts";
 import { bytesOf, hexDump } from "../text/bytes.ts";
 import type { Bytes } from "../text/bytes.ts";
-import { size } from "../text/figures.ts";
-import { indented, isJson } from "../text/json-text.ts";
-import { Button, Choice } from "./button.tsx";
+import { formatBytes } from "../text/figures.ts";
+import { indentJson, isJson } from "../text/json-text.ts";
+import { Button, ToggleGroup } from "./button.tsx";
 import { Code, Section } from "./layout.tsx";
 
-export const SHOWN_BYTES = 64 * 1024;
+export const DISPLAY_BYTES_MAX = 64 * 1024;
 
 type View = "JSON" | "Text" | "Hex";
 
@@ -23,12 +23,12 @@ interface ValueProps {
   readonly whole?: { readonly bytes: number; readonly load: () => Promise<Bytes> } | undefined;
 }
 
-export function Value({ title, value, name, whole }: ValueProps) {
+export function ValueViewer({ title, value, name, whole }: ValueProps) {
   const chosen = useSignal<View>();
   const bytes = bytesOf(value);
   const length = whole?.bytes ?? bytes.length;
-  const isCut = length > SHOWN_BYTES;
-  const text = new TextDecoder().decode(bytes.subarray(0, SHOWN_BYTES));
+  const isCut = length > DISPLAY_BYTES_MAX;
+  const text = new TextDecoder().decode(bytes.subarray(0, DISPLAY_BYTES_MAX));
   const views: View[] =
     typeof value !== "string" && !isCut
       ? ["Hex", "Text"]
@@ -40,7 +40,7 @@ export function Value({ title, value, name, whole }: ValueProps) {
     download(name, [whole ? bytesOf(await whole.load()) : bytes]);
   const aside = (
     <>
-      <Choice
+      <ToggleGroup
         label="Show as"
         options={views.map((each) => [each, each] as const)}
         value={view}
@@ -53,19 +53,23 @@ export function Value({ title, value, name, whole }: ValueProps) {
     <Section
       title={
         <>
-          {title} <span class="dim">{size(length)}</span>
+          {title} <span class="dim">{formatBytes(length)}</span>
         </>
       }
       aside={aside}
     >
       <Code>
         {view === "Hex"
-          ? hexDump(bytes.subarray(0, SHOWN_BYTES))
+          ? hexDump(bytes.subarray(0, DISPLAY_BYTES_MAX))
           : view === "JSON"
-            ? indented(text)
+            ? indentJson(text)
             : text}
       </Code>
-      {isCut && <p class="dim">These are the first {size(SHOWN_BYTES)}. Download for the rest.</p>}
+      {isCut && (
+        <p class="dim">
+          These are the first {formatBytes(DISPLAY_BYTES_MAX)}. Download for the rest.
+        </p>
+      )}
     </Section>
   );
 }

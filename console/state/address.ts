@@ -6,38 +6,40 @@ import { computed, signal } from "@preact/signals";
 
 export type Params = Readonly<Record<string, string | number | undefined>>;
 
-export const address = signal(new URL(location.href));
-export const page = computed(() => address.value.pathname.split("/").at(-1) || "overview");
+export const currentUrl = signal(new URL(location.href));
+export const currentPage = computed(
+  () => currentUrl.value.pathname.split("/").at(-1) || "overview",
+);
 
-export function param(name: string): string | undefined {
-  return address.value.searchParams.get(name) || undefined;
+export function urlParam(name: string): string | undefined {
+  return currentUrl.value.searchParams.get(name) || undefined;
 }
 
 /** Returns the URL of a page in the current namespace. */
-export function link(name: string, params: Params = {}): string {
+export function pageUrl(name: string, params: Params = {}): string {
   return withParams(`./${name === "overview" ? "" : name}`, {
-    namespace: param("namespace"),
+    namespace: urlParam("namespace"),
     ...params,
   });
 }
 
 /** Returns the current URL with some parameters changed. The fragment is preserved. */
-export function here(changes: Params): string {
-  const { searchParams, hash } = address.value;
-  return link(page.value, { ...Object.fromEntries(searchParams), ...changes }) + hash;
+export function currentUrlWith(changes: Params): string {
+  const { searchParams, hash } = currentUrl.value;
+  return pageUrl(currentPage.value, { ...Object.fromEntries(searchParams), ...changes }) + hash;
 }
 
-export function go(href: string): void {
-  const before = page.peek();
+export function navigate(href: string): void {
+  const before = currentPage.peek();
   history.pushState({ isInside: true }, "", href);
-  address.value = new URL(location.href);
-  if (page.peek() !== before) scrollTo(0, 0);
+  currentUrl.value = new URL(location.href);
+  if (currentPage.peek() !== before) scrollTo(0, 0);
 }
 
 /** Navigates without adding a history entry, for example while the user types in a filter. */
-export function replace(href: string): void {
+export function replaceUrl(href: string): void {
   history.replaceState(history.state, "", href);
-  address.value = new URL(location.href);
+  currentUrl.value = new URL(location.href);
 }
 
 /** Goes back in the history, unless that would leave the console. */
@@ -45,15 +47,15 @@ export function goBack(): void {
   if (history.state !== null) history.back();
 }
 
-export function followLinks(): void {
-  addEventListener("popstate", () => (address.value = new URL(location.href)));
+export function startRouter(): void {
+  addEventListener("popstate", () => (currentUrl.value = new URL(location.href)));
   addEventListener("click", (event) => {
     const { target, ctrlKey, metaKey, shiftKey, altKey, defaultPrevented } = event;
     const href = target instanceof Element ? target.closest("a")?.getAttribute("href") : undefined;
     if (!href?.startsWith("./") || ctrlKey || metaKey || shiftKey || altKey || defaultPrevented)
       return;
     event.preventDefault();
-    go(href);
+    navigate(href);
   });
 }
 

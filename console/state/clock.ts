@@ -10,13 +10,13 @@ export function now(): number {
 }
 
 /** The server's time as a signal that updates every second. */
-export const tick = signal(now());
+export const currentTime = signal(now());
 
 export function setClock(serverNow: number): void {
   offsetMs = serverNow - Date.now();
-  tick.value = now();
+  currentTime.value = now();
 }
 
 setInterval(() => {
-  if (!document.hidden) tick.value = now();
+  if (!document.hidden) currentTime.value = now();
 }, 1000);

@@ -1,7 +1,7 @@
 /** Notifications that report the success or failure of a user action. */
 import { signal } from "@preact/signals";
 import { toApiError } from "../api/request.ts";
-import { changed } from "./poll.ts";
+import { refreshAfterMutation } from "./poll.ts";
 
 const SHOWN_MS = 6000;
 
@@ -9,19 +9,19 @@ export const notice = signal<{ readonly text: string; readonly isError: boolean 
   undefined,
 );
 
-export function tell(text: string): void {
+export function showNotice(text: string): void {
   if (text === "") return;
   const told = (notice.value = { text, isError: false });
   setTimeout(() => notice.peek() === told && (notice.value = undefined), SHOWN_MS);
 }
 
 /** Awaits an action, shows its outcome and refreshes the page. An error stays until dismissed. */
-export async function act(work: Promise<unknown>, done: string): Promise<void> {
+export async function runWithNotice(work: Promise<unknown>, done: string): Promise<void> {
   try {
     await work;
-    tell(done);
+    showNotice(done);
   } catch (error) {
     notice.value = { text: toApiError(error).message, isError: true };
   }
-  changed();
+  refreshAfterMutation();
 }

@@ -3,8 +3,8 @@ import { signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import { toApiError } from "../api/request.ts";
 import type { ApiError } from "../api/request.ts";
-import { param } from "./address.ts";
-import { changes } from "./poll.ts";
+import { urlParam } from "./address.ts";
+import { mutationCount } from "./poll.ts";
 
 /**
  * The maximum number of pages fetched to fill the screen before the user is asked whether to
@@ -31,7 +31,7 @@ interface Listed<Item> extends Page<Item> {
   readonly error?: ApiError | undefined;
 }
 
-export class Pages<Item> {
+export class PagedList<Item> {
   readonly state = signal<Listed<Item>>({ items: [], scanned: 0, phase: "first" });
   load: LoadPage<Item>;
   #running: AbortController | undefined;
@@ -79,12 +79,12 @@ export class Pages<Item> {
 }
 
 /** Returns the paged list identified by `key`. It reloads after each change that the user makes. */
-export function usePages<Item>(key: unknown, load: LoadPage<Item>): Pages<Item> {
-  const pages = useMemo(() => new Pages(load), [JSON.stringify([param("namespace"), key])]);
+export function usePages<Item>(key: unknown, load: LoadPage<Item>): PagedList<Item> {
+  const pages = useMemo(() => new PagedList(load), [JSON.stringify([urlParam("namespace"), key])]);
   pages.load = load;
   useEffect(() => {
     pages.restart();
     return () => pages.stop();
-  }, [pages, changes.value]);
+  }, [pages, mutationCount.value]);
   return pages;
 }

@@ -5,20 +5,20 @@
  */
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import { call } from "../api/call.ts";
-import type { Answer, Given, OperationName } from "../api/call.ts";
+import { callApi } from "../api/call.ts";
+import type { ApiResponse, ApiParams, OperationName } from "../api/call.ts";
 import { toApiError } from "../api/request.ts";
 import type { ApiError } from "../api/request.ts";
-import { param } from "./address.ts";
-import { may, session } from "./session.ts";
+import { urlParam } from "./address.ts";
+import { hasPermission, session } from "./session.ts";
 
 const BUSY_MS = 2000;
 const IDLE_MS = 10_000;
 /** The request timeout. A frozen server accepts connections but never responds. */
-const PATIENCE_MS = 15_000;
+const REQUEST_TIMEOUT_MS = 15_000;
 /** The delay after a response, as a multiple of the time that the server spent on it. */
-const REST = 160;
-const REST_MS_MAX = 20_000;
+const DELAY_FACTOR = 160;
+const DELAY_MS_MAX = 20_000;
 /** The number of unused polls that stay cached, so that going back shows a page immediately. */
 const KEPT_MAX = 40;
 
@@ -53,7 +53,7 @@ export class Poll<T> {
 
   readonly refresh = (): void => {
     this.#unchanged = 0;
-    void this.#ask();
+    void this.#fetch();
   };
 
   stop(): void {
@@ -61,7 +61,7 @@ export class Poll<T> {
     this.#running?.abort();
   }
 
-  async #ask(): Promise<void> {
+  async #fetch(): Promise<void> {
     this.stop();
     if (this.users === 0 || this.load === undefined) return;
     if (document.hidden && this.#text !== undefined) return;
@@ -69,19 +69,21 @@ export class Poll<T> {
     const began = performance.now();
     let waitMs: number;
     try {
-      const value = await this.load(AbortSignal.any([ended, AbortSignal.timeout(PATIENCE_MS)]));
+      const value = await this.load(
+        AbortSignal.any([ended, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]),
+      );
       if (ended.aborted) return;
-      waitMs = this.#took(value, performance.now() - began);
+      waitMs = this.#handleResponse(value, performance.now() - began);
     } catch (error) {
       if (ended.aborted) return;
       this.#error.value = toApiError(error);
       waitMs = Math.min(this.#everyMs, IDLE_MS);
     }
-    if (waitMs < Infinity) this.#timer = setTimeout(() => void this.#ask(), waitMs);
+    if (waitMs < Infinity) this.#timer = setTimeout(() => void this.#fetch(), waitMs);
   }
 
   /** Stores a response and returns the delay until the next request. */
-  #took(value: T, tookMs: number): number {
+  #handleResponse(value: T, tookMs: number): number {
     const text = JSON.stringify(value);
     const isFirst = this.#text === undefined;
     this.#unchanged = text === this.#text ? this.#unchanged + 1 : 0;
@@ -90,7 +92,7 @@ export class Poll<T> {
     this.#error.value = undefined;
     fastestMs = Math.min(fastestMs, tookMs);
     // Ignore the duration of the first request, which queued behind the page's other requests.
-    const restMs = isFirst ? 0 : Math.min((tookMs - fastestMs) * REST, REST_MS_MAX);
+    const restMs = isFirst ? 0 : Math.min((tookMs - fastestMs) * DELAY_FACTOR, DELAY_MS_MAX);
     return Math.max(this.#everyMs, this.#unchanged >= 5 ? IDLE_MS : 0, restMs);
   }
 }
@@ -102,7 +104,13 @@ const polls = new Map<string, Poll<unknown>>();
  * Infinity, the data is reloaded only on a refresh, such as after a user action.
  */
 export function usePoll<T>(key: unknown, load: Load<T> | undefined, everyMs = BUSY_MS): Poll<T> {
-  const name = JSON.stringify([session.value?.user, param("namespace"), key, !load, `${everyMs}`]);
+  const name = JSON.stringify([
+    session.value?.user,
+    urlParam("namespace"),
+    key,
+    !load,
+    `${everyMs}`,
+  ]);
   const poll = (polls.get(name) as Poll<T> | undefined) ?? new Poll<T>(everyMs);
   polls.set(name, poll as Poll<unknown>);
   poll.load = load;
@@ -118,24 +126,26 @@ export function usePoll<T>(key: unknown, load: Load<T> | undefined, everyMs = BU
 }
 
 /** Polls an API operation. No request is sent if the user lacks permission for it. */
-export function useAnswer<Name extends OperationName>(
+export function useApiPoll<Name extends OperationName>(
   name: Name,
-  given: Given<Name>,
+  given: ApiParams<Name>,
   everyMs?: number,
-): Poll<Answer<Name>> {
-  const load = may(name) ? (ended: AbortSignal) => call(name, given, ended) : undefined;
+): Poll<ApiResponse<Name>> {
+  const load = hasPermission(name)
+    ? (ended: AbortSignal) => callApi(name, given, ended)
+    : undefined;
   return usePoll([name, given], load, everyMs);
 }
 
 /** Counts the changes that were made from this page. */
-export const changes = signal(0);
+export const mutationCount = signal(0);
 
 export function refreshAll(): void {
   for (const poll of polls.values()) poll.refresh();
 }
 
-export function changed(): void {
-  changes.value++;
+export function refreshAfterMutation(): void {
+  mutationCount.value++;
   refreshAll();
 }
 

@@ -8,7 +8,7 @@ import { toApiError } from "../api/request.ts";
 import type { ApiError } from "../api/request.ts";
 
 const DRAW_MS = 250;
-const AGAIN_MS = 3000;
+const RECONNECT_MS = 3000;
 
 const isVisible = signal(!document.hidden);
 document.addEventListener("visibilitychange", () => (isVisible.value = !document.hidden));
@@ -48,7 +48,7 @@ export function useStream<Item>(
     };
     void read()
       .catch((thrown: unknown) => ending.signal.aborted || (error.value = toApiError(thrown)))
-      .then(() => setTimeout(() => ending.signal.aborted || attempt.value++, AGAIN_MS));
+      .then(() => setTimeout(() => ending.signal.aborted || attempt.value++, RECONNECT_MS));
     return () => {
       isOpen.value = false;
       clearInterval(drawing);

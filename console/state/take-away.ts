@@ -1,11 +1,11 @@
 /** Copies text to the clipboard and saves files as downloads. */
-import { tell } from "./notices.ts";
+import { showNotice } from "./notices.ts";
 
-export function copy(text: string, what: string): void {
+export function copyToClipboard(text: string, what: string): void {
   // The clipboard API is unavailable on pages served from another machine without TLS.
   if (isSecureContext) {
     navigator.clipboard.writeText(text).then(
-      () => tell(`${what} copied`),
+      () => showNotice(`${what} copied`),
       () => prompt(what, text),
     );
   } else prompt(what, text);

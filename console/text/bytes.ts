@@ -19,7 +19,7 @@ export function payloadOf(event: {
 }
 
 /** Formats bytes on one line, with \xNN for unprintable bytes, as redis-cli does. */
-export function escaped(value: Bytes): string {
+export function escapeBytes(value: Bytes): string {
   const [text, hidden] =
     typeof value === "string" ? [value, /[\p{Cc}\\]/gu] : [atob(value.base64), /[^ -[\]-~]/g];
   return text.replaceAll(hidden, (each) => {
@@ -28,8 +28,8 @@ export function escaped(value: Bytes): string {
   });
 }
 
-/** Parses the output of escaped() back into bytes. */
-export function unescaped(text: string): Bytes {
+/** Parses the output of escapeBytes() back into bytes. */
+export function unescapeBytes(text: string): Bytes {
   const parts = text.split(/(\\\\|\\x[\da-f]{2})/i).map((part, at) => {
     if (at % 2 === 0) return [...bytesOf(part)];
     return [part === "\\\\" ? 0x5c : Number.parseInt(part.slice(2), 16)];

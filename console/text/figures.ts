@@ -1,22 +1,22 @@
 /** Formats counts, sizes, durations and rates for display. */
 
 /** Formats an integer with narrow no-break spaces as locale-neutral thousands separators. */
-export function count(value: number): string {
+export function formatCount(value: number): string {
   return String(Math.round(value)).replaceAll(/\B(?=(?:\d{3})+$)/g, "\u202F");
 }
 
 /** Formats a measurement: two significant digits below 10, and otherwise a rounded integer. */
-export function about(value: number): string {
-  return Math.abs(value) >= 10 ? count(value) : String(Number(value.toPrecision(2)));
+export function formatApproximate(value: number): string {
+  return Math.abs(value) >= 10 ? formatCount(value) : String(Number(value.toPrecision(2)));
 }
 
 export function plural(value: number, one: string, many = `${one}s`): string {
-  return `${count(value)} ${value === 1 ? one : many}`;
+  return `${formatCount(value)} ${value === 1 ? one : many}`;
 }
 
-export function size(bytes: number): string {
+export function formatBytes(bytes: number): string {
   const power = Math.min(Math.floor(Math.log(Math.max(bytes, 1)) / Math.log(1024)), 4);
-  return `${about(bytes / 1024 ** power)} ${["B", "KB", "MB", "GB", "TB"][power]}`;
+  return `${formatApproximate(bytes / 1024 ** power)} ${["B", "KB", "MB", "GB", "TB"][power]}`;
 }
 
 const units = [
@@ -27,14 +27,16 @@ const units = [
 ] as const;
 
 /** Formats a duration, for example as "14 min", "1 h 5 min" or "0.4 s". */
-export function duration(ms: number): string {
-  if (ms < 99.5) return `${about(Math.max(ms, 0))} ms`;
-  if (ms < 10_000) return `${about(ms / 1000)} s`;
+export function formatDuration(ms: number): string {
+  if (ms < 99.5) return `${formatApproximate(Math.max(ms, 0))} ms`;
+  if (ms < 10_000) return `${formatApproximate(ms / 1000)} s`;
   const at = units.findIndex(([, length]) => ms >= length);
   const [[unit, length] = units[3], [small, smallLength] = ["", Infinity]] = units.slice(at);
   const whole = Math.floor(ms / length);
   const rest = Math.floor((ms % length) / smallLength);
-  return whole < 10 && rest > 0 ? `${whole} ${unit} ${rest} ${small}` : `${count(whole)} ${unit}`;
+  return whole < 10 && rest > 0
+    ? `${whole} ${unit} ${rest} ${small}`
+    : `${formatCount(whole)} ${unit}`;
 }
 
 export function sum(values: readonly (number | undefined)[]): number {
@@ -54,20 +56,20 @@ export function rateUnit(perSecond: number): readonly [name: string, seconds: nu
 }
 
 /** Formats a rate, for example as "12/s" or "3/min". */
-export function rate(perSecond: number): string {
+export function formatRate(perSecond: number): string {
   const [name, seconds] = perSecond === 0 ? rateUnits[0] : rateUnit(perSecond);
-  return `${about(perSecond * seconds)}/${name}`;
+  return `${formatApproximate(perSecond * seconds)}/${name}`;
 }
 
 /** Formats a chart value with six significant digits, or all integer digits if there are more. */
-export function measured(value: number): string {
+export function formatChartValue(value: number): string {
   const magnitude = Math.abs(value);
-  if (magnitude >= 1e5 && magnitude <= Number.MAX_SAFE_INTEGER) return count(value);
+  if (magnitude >= 1e5 && magnitude <= Number.MAX_SAFE_INTEGER) return formatCount(value);
   const rounded = Number(value.toPrecision(6));
   if (magnitude >= 1e5) return rounded.toExponential();
   const [whole = "", fraction] = String(rounded).split(".");
   if (magnitude < 1000) return String(rounded);
-  return count(Number(whole)) + (fraction === undefined ? "" : `.${fraction}`);
+  return formatCount(Number(whole)) + (fraction === undefined ? "" : `.${fraction}`);
 }
 
 /** Formats evenly spaced axis values with a common unit and enough digits to distinguish them. */

@@ -25,7 +25,7 @@ export function parseFilterLine(line: string): LineFilter {
   return { prefix, meta, text: texts.join(" ") || undefined };
 }
 
-export function filterLine({ prefix, meta = {}, text }: LineFilter): string {
+export function formatFilterLine({ prefix, meta = {}, text }: LineFilter): string {
   const tags = Object.entries(meta).map(([name, value]) => `${plain(name)}=${plain(value)}`);
   return [prefix && `id:${plain(prefix)}`, ...tags, text && plain(text)].filter(Boolean).join(" ");
 }

@@ -13,7 +13,7 @@ export function isJson(text: string): boolean {
   }
 }
 
-export function indented(json: string): string {
+export function indentJson(json: string): string {
   let level = 0;
   const line = (): string => `\n${"  ".repeat(Math.min(level, LEVELS_MAX))}`;
   const parts = Array.from(json.matchAll(tokens), ([token]) => {
@@ -26,7 +26,7 @@ export function indented(json: string): string {
 }
 
 /** Splits a JSON object or array into a map from field names or indexes to compact JSON text. */
-export function membersOf(json: string): Map<string, string> {
+export function splitJsonMembers(json: string): Map<string, string> {
   const members = new Map<string, string>();
   let level = 0;
   let text = "";
@@ -46,6 +46,6 @@ export function membersOf(json: string): Map<string, string> {
 }
 
 /** Builds the text of a JSON object from values that are already JSON text. */
-export function objectOf(members: Iterable<readonly [string, string]>): string {
+export function buildJsonObject(members: Iterable<readonly [string, string]>): string {
   return `{${Array.from(members, ([name, json]) => `${JSON.stringify(name)}:${json}`).join(",")}}`;
 }

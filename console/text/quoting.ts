@@ -1,22 +1,22 @@
 /** Quotes user input for use in InfluxQL statements and shell commands. */
 
 /** Quotes an InfluxQL identifier. */
-export function identifier(name: string): string {
+export function quoteIdentifier(name: string): string {
   return `"${name.replaceAll(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`;
 }
 
-export function literal(text: string): string {
+export function quoteLiteral(text: string): string {
   return `'${text.replaceAll(/['\\]/g, "\\$&").replaceAll("\n", "\\n")}'`;
 }
 
 /** Returns an InfluxQL regular expression that matches the literal text, ignoring case. */
-export function containing(text: string): string {
+export function substringRegex(text: string): string {
   const plain = text.replaceAll(/[^\w\u0080-\uFFFF]/g, (each) => {
     return `\\x${each.charCodeAt(0).toString(16).padStart(2, "0")}`;
   });
   return `/(?i)${plain}/`;
 }
 
-export function shellWord(text: string): string {
+export function quoteShellArg(text: string): string {
   return `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }

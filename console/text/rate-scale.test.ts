@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { rateIn, rateScale } from "./rate-scale.ts";
+import { ratePerSecond, rateScale } from "./rate-scale.ts";
 
 test("a steady load has bars of one height in bins of any width", () => {
-  const rates = [2000, 60_000, 86_400_000].map((ms) => rateIn({ from: 5, to: 5 + ms }, ms / 200));
+  const rates = [2000, 60_000, 86_400_000].map((ms) =>
+    ratePerSecond({ from: 5, to: 5 + ms }, ms / 200),
+  );
   assert.deepEqual(rates, [5, 5, 5]);
   assert.equal(rateScale(rates).heightOf(5).toFixed(2), "0.83");
 });

@@ -2,7 +2,7 @@
  * The heights of the bars on the time axis. Bins differ in width, so a bar is a rate and not a
  * count. The scale is logarithmic, so that a burst does not hide the ordinary load beside it.
  */
-import { about, rateUnit } from "./figures.ts";
+import { formatApproximate, rateUnit } from "./figures.ts";
 
 /** The number of powers of ten between the bottom and the top of a lane. */
 const DECADES = 3;
@@ -15,7 +15,10 @@ export interface RateScale {
 }
 
 /** Converts an event count in a time span to events per second. */
-export function rateIn(span: { readonly from: number; readonly to: number }, events: number) {
+export function ratePerSecond(
+  span: { readonly from: number; readonly to: number },
+  events: number,
+) {
   return (events * 1000) / Math.max(span.to - span.from, 1);
 }
 
@@ -37,5 +40,5 @@ export function rateScale(rates: readonly number[]): RateScale {
 
 function powerOfTen(power: number): string {
   const thousands = Math.min(Math.max(Math.floor(power / 3), 0), 3);
-  return about(10 ** (power - thousands * 3)) + ["", "k", "M", "G"][thousands];
+  return formatApproximate(10 ** (power - thousands * 3)) + ["", "k", "M", "G"][thousands];
 }

@@ -1,13 +1,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { bytesOf, escaped, hexDump, unescaped } from "./bytes.ts";
-import { about, count, duration, measured, rate, scaleLabels, size } from "./figures.ts";
-import { filterLine, parseFilterLine, parseTags } from "./filter-line.ts";
-import { indented, membersOf, objectOf } from "./json-text.ts";
-import { linearAxis, logAxis, placeOf, ticksOf } from "./time-scale.ts";
-import { distance, moment, nextClockChange, offsetOf, tickLabel } from "./times.ts";
-import { exactDuration, parseDuration, parseTime } from "./typed-times.ts";
+import { bytesOf, escapeBytes, hexDump, unescapeBytes } from "./bytes.ts";
+import {
+  formatApproximate,
+  formatCount,
+  formatDuration,
+  formatChartValue,
+  formatRate,
+  scaleLabels,
+  formatBytes,
+} from "./figures.ts";
+import { formatFilterLine, parseFilterLine, parseTags } from "./filter-line.ts";
+import { indentJson, splitJsonMembers, buildJsonObject } from "./json-text.ts";
+import { linearAxis, logAxis, axisPosition, ticksOf } from "./time-scale.ts";
+import {
+  formatRelativeTime,
+  formatShortTime,
+  nextClockChange,
+  formatUtcOffset,
+  tickLabel,
+} from "./times.ts";
+import { formatExactDuration, parseDuration, parseTime } from "./typed-times.ts";
 import { seeds } from "../../test/support/torture.ts";
 
 const now = Date.UTC(2030, 0, 9, 12);
@@ -27,22 +41,27 @@ function fuzz(
 }
 
 test("numbers are formatted compactly", () => {
-  assert.deepEqual([0, 999, 1_234_567].map(count), ["0", "999", "1\u202F234\u202F567"]);
-  assert.deepEqual([0.034, 1.44, 9.99, 212.4].map(about), ["0.034", "1.4", "10", "212"]);
-  assert.deepEqual([0, 1536, 96 * 2 ** 30].map(size), ["0 B", "1.5 KB", "96 GB"]);
-  const durations = [4.2, 400, 31_000, 173_000, 14 * 60_000 + 5, 25 * HOUR].map(duration);
+  assert.deepEqual([0, 999, 1_234_567].map(formatCount), ["0", "999", "1\u202F234\u202F567"]);
+  assert.deepEqual([0.034, 1.44, 9.99, 212.4].map(formatApproximate), [
+    "0.034",
+    "1.4",
+    "10",
+    "212",
+  ]);
+  assert.deepEqual([0, 1536, 96 * 2 ** 30].map(formatBytes), ["0 B", "1.5 KB", "96 GB"]);
+  const durations = [4.2, 400, 31_000, 173_000, 14 * 60_000 + 5, 25 * HOUR].map(formatDuration);
   assert.deepEqual(durations, ["4.2 ms", "0.4 s", "31 s", "2 min 53 s", "14 min", "1 d 1 h"]);
 });
 
 test("a rate has the shortest unit with at least one event", () => {
-  const rates = [0, 12.4, 1 / 60, 5 / 3600, 0.5 / 86_400].map(rate);
+  const rates = [0, 12.4, 1 / 60, 5 / 3600, 0.5 / 86_400].map(formatRate);
   assert.deepEqual(rates, ["0/s", "12/s", "1/min", "5/h", "0.5/d"]);
 });
 
 test("a value of a chart has no rounding noise, and all digits before the point", () => {
   const values = [52.720000000000006, 0.1 + 0.2, -0, -1234.5678, 123_456_789.4, 1.5e-9, 2 ** 70];
   assert.deepEqual(
-    values.map((each) => measured(each).replaceAll("\u202F", " ")),
+    values.map((each) => formatChartValue(each).replaceAll("\u202F", " ")),
     ["52.72", "0.3", "0", "-1 234.57", "123 456 789", "1.5e-9", "1.18059e+21"],
   );
 });
@@ -71,7 +90,7 @@ test("the precision of a tick label matches the tick spacing", () => {
 
 test("a time has as much of its date as is needed, in its zone", () => {
   const times = [1, 12, -24, 24 * 9, 24 * 400].map((hours) =>
-    moment(now + hours * HOUR, now, "Europe/Berlin"),
+    formatShortTime(now + hours * HOUR, now, "Europe/Berlin"),
   );
   assert.deepEqual(times, [
     "14:00:00",
@@ -81,11 +100,11 @@ test("a time has as much of its date as is needed, in its zone", () => {
     "13 Feb 2031 13:00:00",
   ]);
   assert.deepEqual(
-    [-5000, 200, 18 * 60_000].map((ms) => distance(now + ms, now)),
+    [-5000, 200, 18 * 60_000].map((ms) => formatRelativeTime(now + ms, now)),
     ["5 s ago", "now", "in 18 min"],
   );
   assert.deepEqual(
-    ["UTC", "Asia/Kolkata"].map((zone) => offsetOf(now, zone)),
+    ["UTC", "Asia/Kolkata"].map((zone) => formatUtcOffset(now, zone)),
     ["UTC", "UTC+5:30"],
   );
   assert.ok(
@@ -129,7 +148,7 @@ test("times are read as people type them", () => {
         random.below(100) * 1000 ** random.below(3) * 60 ** random.below(2),
       ];
       assert.ok(Number.isSafeInteger(time) && time >= 0);
-      assert.equal(parseDuration(exactDuration(ms)), ms);
+      assert.equal(parseDuration(formatExactDuration(ms)), ms);
     },
   );
 });
@@ -144,21 +163,21 @@ test("an event filter with id, tags and text survives formatting and parsing", (
   assert.throws(() => parseTags("region=eu oops"), /"oops": expected name=value/);
   fuzz(["id:", "=", '"', "\\", " ", "\n", "a", "ü", "__proto__"], (text) => {
     const given = { prefix: text(), meta: { [text()]: text() }, text: text() };
-    assert.deepEqual(parseFilterLine(filterLine(given)), given);
+    assert.deepEqual(parseFilterLine(formatFilterLine(given)), given);
   });
 });
 
 test("JSON keeps its digits and its order", () => {
   const json = '{"b":9007199254740993,"2":[1.0,{},"x,\\"}"],"a":{"c":[]}}';
   assert.deepEqual(
-    [...membersOf(indented(json))],
+    [...splitJsonMembers(indentJson(json))],
     [
       ["b", "9007199254740993"],
       ["2", '[1.0,{},"x,\\"}"]'],
       ["a", '{"c":[]}'],
     ],
   );
-  assert.equal(objectOf(membersOf(json)), json);
+  assert.equal(buildJsonObject(splitJsonMembers(json)), json);
   fuzz(['"', "\\", "{", "}", "[", "]", ",", ":", " ", "a"], (text, random) => {
     const make = (depth: number): unknown => {
       const items = Array.from({ length: depth === 0 ? 0 : random.below(3) }, () =>
@@ -169,30 +188,34 @@ test("JSON keeps its digits and its order", () => {
       ];
     };
     const items = [make(3), make(3)];
-    assert.equal(indented(JSON.stringify(items)), JSON.stringify(items, undefined, 2));
+    assert.equal(indentJson(JSON.stringify(items)), JSON.stringify(items, undefined, 2));
     assert.deepEqual(
-      [...membersOf(JSON.stringify(items)).values()].map((each) => JSON.parse(each)),
+      [...splitJsonMembers(JSON.stringify(items)).values()].map((each) => JSON.parse(each)),
       items,
     );
   });
 });
 
 test("any bytes survive escaping and unescaping", () => {
-  assert.equal(escaped("ü\n\\"), String.raw`ü\x0a\\`);
+  assert.equal(escapeBytes("ü\n\\"), String.raw`ü\x0a\\`);
   assert.equal(hexDump(bytesOf("A\0")), `000000  ${"41 00".padEnd(47)}  A.`);
   fuzz(["\\", "x", "41", "\0", "\u0085", "ü", "\uFEFF"], (text, random) => {
     for (const value of [text(), { base64: Buffer.from(random.bytes(5)).toString("base64") }]) {
-      assert.deepEqual(bytesOf(unescaped(escaped(value))), bytesOf(value));
+      assert.deepEqual(bytesOf(unescapeBytes(escapeBytes(value))), bytesOf(value));
     }
   });
 });
 
 test("the axis shows both the next minute and the next month, and its ticks fit", () => {
-  const middle = placeOf(logAxis, 0);
-  const minute = placeOf(logAxis, 60_000);
+  const middle = axisPosition(logAxis, 0);
+  const minute = axisPosition(logAxis, 60_000);
   assert.ok(middle > 0.45 && middle < 0.5 && minute - middle > 0.05);
   assert.deepEqual(
-    [placeOf(logAxis, logAxis.from), placeOf(linearAxis, 0), placeOf(logAxis, logAxis.to)],
+    [
+      axisPosition(logAxis, logAxis.from),
+      axisPosition(linearAxis, 0),
+      axisPosition(logAxis, logAxis.to),
+    ],
     [0, 0.25, 1],
   );
   assert.deepEqual(

@@ -27,7 +27,7 @@ export interface Tick {
 }
 
 /** Maps an offset from the current time to a position from 0 (left) to 1 (right). */
-export function placeOf({ from, to, scale }: Axis, distance: number): number {
+export function axisPosition({ from, to, scale }: Axis, distance: number): number {
   const bend = (ms: number): number =>
     scale === "log" ? Math.sign(ms) * Math.log1p(Math.abs(ms) / NEAR_MS) : ms;
   return (bend(distance) - bend(from)) / (bend(to) - bend(from));
@@ -41,11 +41,11 @@ export function ticksOf(axis: Axis, width: number): Tick[] {
       : [12, 6, 3, 9, 15, 1, 2, 4, 5].map(
           (each) => each * 2 ** Math.round(Math.log2((axis.to - axis.from) / DAY)) * HOUR,
         );
-  const taken = [placeOf(axis, 0) * width];
+  const taken = [axisPosition(axis, 0) * width];
   return steps
     .flatMap((step) => [-step, step])
     .flatMap((distance) => {
-      const x = placeOf(axis, distance) * width;
+      const x = axisPosition(axis, distance) * width;
       if (
         x < 20 ||
         x > width - 20 ||

@@ -12,7 +12,7 @@ const lengths: Readonly<Record<string, number>> = {
 /** The start of the year 10000. Later dates do not fit the usual date formats. */
 const TIME_MAX = 253_402_300_800_000;
 
-export const timeForms = "now, in 10 min, 18:00 or 2030-01-31 12:00";
+export const timeInputExamples = "now, in 10 min, 18:00 or 2030-01-31 12:00";
 
 /** Parses a duration such as "90s" or "1 h 30 min" to ms. Returns undefined if it is invalid. */
 export function parseDuration(text: string): number | undefined {
@@ -29,14 +29,14 @@ export function parseDuration(text: string): number | undefined {
 }
 
 /** Formats a duration without rounding, so that parseDuration() returns the same value. */
-export function exactDuration(ms: number): string {
+export function formatExactDuration(ms: number): string {
   const unit = ["d", "h", "min", "s"].find((each) => ms % (lengths[each] ?? 1) === 0) ?? "ms";
   return ms === 0 ? "0" : `${ms / (lengths[unit] ?? 1)} ${unit}`;
 }
 
 /**
- * Parses one of `timeForms`, "-1h", "1 h ago" or Unix ms. For a time of day, `side` selects its
- * next or its previous occurrence.
+ * Parses one of `timeInputExamples`, "-1h", "1 h ago" or Unix ms. For a time of day, `side` selects
+ * its next or its previous occurrence.
  */
 export function parseTime(
   typed: string,

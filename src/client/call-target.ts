@@ -9,7 +9,7 @@ import { findElement, readDocument, readField } from "../bson/read.ts";
 import { bsonTypes } from "../bson/types.ts";
 import type { LocateTarget } from "../engine/parts/shard-locations.ts";
 import { shardKeyOf, shardOfSlot } from "../models/documents/placement.ts";
-import type { Layout } from "../models/documents/placement.ts";
+import type { BucketShardLayout } from "../models/documents/placement.ts";
 import type { ShardKey } from "../mql/divided/shard-key.ts";
 import { parseFilter } from "../mql/filter/parse-filter.ts";
 import { directOperationPattern } from "../protocols/grpc/messages/direct-calls.ts";
@@ -45,7 +45,7 @@ export function targetOfCall(request: DataRequest): CallTarget | undefined {
  * Returns the shard for a call on a divided bucket, or undefined if the arguments do not specify a
  * single value of the shard key.
  */
-export function shardOfCall(layout: Layout, args: Buffer): number | undefined {
+export function shardOfCall(layout: BucketShardLayout, args: Buffer): number | undefined {
   // Invalid arguments are ignored here, because the server reports them.
   const slot = tryOrUndefined(() => slotOfCall(shardKeyOf(layout), args));
   return slot === undefined ? undefined : shardOfSlot(layout, slot);

@@ -13,8 +13,8 @@ import { SlotMap } from "../cluster/slot-map.ts";
 import { LOCATE_TARGETS_MAX, NO_OWNER } from "../engine/parts/shard-locations.ts";
 import type { LocateTarget, ShardLocations } from "../engine/parts/shard-locations.ts";
 import { backoffMs } from "../ports/backoff.ts";
-import { hashedKey } from "../models/documents/placement.ts";
-import type { Layout } from "../models/documents/placement.ts";
+import { hashedKeyPattern } from "../models/documents/placement.ts";
+import type { BucketShardLayout } from "../models/documents/placement.ts";
 import type { Timer } from "../ports/clock.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
 import { shardOfCall } from "./call-target.ts";
@@ -41,7 +41,7 @@ interface RoutingTable {
   /** The shard that owns each topic, bucket or map, keyed by nameOf(). */
   readonly owners: ReadonlyMap<string, number | undefined>;
   /** The layout of each divided bucket, keyed by nameOf(). */
-  readonly layouts: ReadonlyMap<string, Layout | undefined>;
+  readonly layouts: ReadonlyMap<string, BucketShardLayout | undefined>;
   /** The connections, indexed by shard number. */
   readonly clients: readonly (Client | undefined)[];
 }
@@ -136,7 +136,7 @@ export class OwnerRoutes {
     connections.keepOnly(new Set(processes.flatMap((each) => each?.token ?? [])));
     const slots = new SlotMap({ version: 0, ranges });
     const layouts = (located?.layouts ?? []).map((each) => {
-      return each && { shards: each.shards, key: hashedKey(each.paths) };
+      return each && { shards: each.shards, key: hashedKeyPattern(each.paths) };
     });
     const ofParts = layouts.flatMap((each) => each?.shards ?? []);
     const used = [...new Set([...owners, ...ofParts, ...(this.#usesKeys ? slots.owners : [])])];

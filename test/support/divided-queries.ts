@@ -6,7 +6,7 @@ import { bson, documentOf, encoded, plain } from "./documents-fixture.ts";
 import { must } from "../../src/base/assert.ts";
 import { readDocument } from "../../src/bson/read.ts";
 import type { BsonArray } from "../../src/bson/types.ts";
-import { rulesOf } from "../../src/models/documents/bucket-rules.ts";
+import { bucketRulesOf } from "../../src/models/documents/bucket-rules.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { vectorIndexRequest } from "../../src/models/documents/vector/vector-index.ts";
 import { resultsWithoutPauses } from "../../src/mql/steps.ts";
@@ -52,7 +52,7 @@ export async function dividedQueries(t: TestContext) {
     return found;
   };
   const whole = must(new BucketCatalog().find(engine.shardParts.shard.tip, 0, "whole"));
-  const context = { now: 0, searchIndexes: rulesOf(whole).searchIndexes };
+  const context = { now: 0, searchIndexes: bucketRulesOf(whole).searchIndexes };
   /** Checks one query and returns the number of documents that the parts sent for merging. */
   return async (given: object): Promise<number> => {
     const request = Array.isArray(given)

@@ -3,18 +3,18 @@ import assert from "node:assert/strict";
 import { asBuffer } from "../../src/base/as-buffer.ts";
 import type { Key } from "../../src/base/key.ts";
 import { keyToBytes, keyU8 } from "../../src/base/key.ts";
-import { rulesOf } from "../../src/models/documents/bucket-rules.ts";
+import { bucketRulesOf } from "../../src/models/documents/bucket-rules.ts";
 import { idKeyOf } from "../../src/models/documents/bucket-writer.ts";
 import type { Bucket } from "../../src/models/documents/bucket.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
-import { figuresOf } from "../../src/models/documents/figures.ts";
+import { readBucketTotals } from "../../src/models/documents/figures.ts";
 import {
-  documentsHead,
+  documentRowPrefix,
   documentsPrefix,
-  entriesHead,
+  indexEntryPrefix,
   entryValue,
-  figuresKey,
-  rangeOf,
+  bucketTotalsKey,
+  rowRangeOfPrefix,
 } from "../../src/models/documents/rows.ts";
 import type { ReadView } from "../../src/store/base-tree.ts";
 
@@ -28,14 +28,14 @@ export function checkDocumentRows(view: ReadView): void {
   const kinds = [2, 3, 4, 8, 14, 15].map((kind) => documentsPrefix + keyU8(kind));
   const found = new Map<Key, string>();
   for (const kind of kinds) {
-    const { start, end } = rangeOf(kind);
+    const { start, end } = rowRangeOfPrefix(kind);
     for (const [row, value] of view.range(start, end)) found.set(row, hex(value));
   }
   assert.deepEqual(named(found), named(expected));
 }
 
 function expectRows(view: ReadView, bucket: Bucket, expected: Map<Key, string>): void {
-  const { start, end } = rangeOf(documentsHead(bucket.id));
+  const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));
   const figures = { documents: 0, bytes: 0 };
   for (const [row, value] of view.range(start, end)) {
     const document = asBuffer(value);
@@ -44,10 +44,10 @@ function expectRows(view: ReadView, bucket: Bucket, expected: Map<Key, string>):
     expected.set(row, hex(value));
     figures.documents++;
     figures.bytes += document.length;
-    for (const rules of rulesOf(bucket).withEntries) {
+    for (const rules of bucketRulesOf(bucket).withEntries) {
       const { keys, multikey } = rules.keysOf(document);
       for (const key of keys) {
-        expected.set(entriesHead(rules.index.id) + key + idKey, hex(entryValue(idKey)));
+        expected.set(indexEntryPrefix(rules.index.id) + key + idKey, hex(entryValue(idKey)));
       }
       for (const [at, { isMultikey }] of rules.index.fields.entries()) {
         assert.ok(isMultikey || !multikey?.[at], `${rules.index.name} lacks an array`);
@@ -55,9 +55,9 @@ function expectRows(view: ReadView, bucket: Bucket, expected: Map<Key, string>):
     }
   }
   for (const { name, state } of bucket.indexes) assert.notEqual(state, "building", name);
-  assert.deepEqual(figuresOf(view, bucket.id), figures);
-  const row = view.get(figuresKey(bucket.id));
-  if (row !== undefined) expected.set(figuresKey(bucket.id), hex(row));
+  assert.deepEqual(readBucketTotals(view, bucket.id), figures);
+  const row = view.get(bucketTotalsKey(bucket.id));
+  if (row !== undefined) expected.set(bucketTotalsKey(bucket.id), hex(row));
 }
 
 function hex(value: Uint8Array): string {

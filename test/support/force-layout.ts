@@ -5,11 +5,11 @@ import { andThen } from "../../src/engine/documents/soon.ts";
 import { bucketsInPipeline } from "../../src/engine/operations/pipeline-needs.ts";
 import type { CallContext } from "../../src/engine/sessions/call-context.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
-import { hashedKey } from "../../src/models/documents/placement.ts";
+import { hashedKeyPattern } from "../../src/models/documents/placement.ts";
 import { ShardedDocuments } from "../../src/sharding/documents/spread-documents.ts";
 import { LAYOUT_SHARDS, testLayout } from "./test-layout.ts";
 
-const divided = { shards: [...Array(LAYOUT_SHARDS).keys()], key: hashedKey(["_id"]) };
+const divided = { shards: [...Array(LAYOUT_SHARDS).keys()], key: hashedKeyPattern(["_id"]) };
 const { createIndexesWithin, beginIndexes, changeIndex, aggregate } = Documents.prototype;
 const { save } = BucketCatalog.prototype;
 let created = 0;

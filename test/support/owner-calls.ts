@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { Redis } from "ioredis";
 import { encodeDocument } from "../../src/bson/write.ts";
 import type { connect } from "../../src/client/connect.ts";
-import { hashedKey, shardOfDocument } from "../../src/models/documents/placement.ts";
+import { hashedKeyPattern, shardOfDocument } from "../../src/models/documents/placement.ts";
 import { runCommand } from "./server-process.ts";
 
 /** A string contained in every request, so that tests can recognize these calls on the wire. */
@@ -32,7 +32,7 @@ export async function ownerCalls(
   await move("--topic", "jobs");
   await move("--bucket", "whole");
   await move("--slots", "0-0");
-  const layout = { shards: [0, 1], key: hashedKey(["_id"]) };
+  const layout = { shards: [0, 1], key: hashedKeyPattern(["_id"]) };
   let count = 0;
   const nextId = (): string => {
     const id = `${MARK}${count++}`;

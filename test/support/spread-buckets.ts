@@ -9,7 +9,7 @@ import type { Engine } from "../../src/engine/engine.ts";
 import { BucketWriter } from "../../src/models/documents/bucket-writer.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { shardOfDocument } from "../../src/models/documents/placement.ts";
-import { documentsHead, rangeOf } from "../../src/models/documents/rows.ts";
+import { documentRowPrefix, rowRangeOfPrefix } from "../../src/models/documents/rows.ts";
 import { globalNamespaceId } from "../../src/models/namespaces/rows.ts";
 import { mongoCodes } from "../../src/mql/mql-error.ts";
 import { MongoClient } from "../../src/protocols/mongo/client.ts";
@@ -121,8 +121,8 @@ export class BucketShards {
   }
 
   /** Counts the rows of one kind on each shard. By default it counts documents. */
-  stored(head = documentsHead(0)): number[] {
-    const { start, end } = rangeOf(head.slice(0, 2));
+  stored(head = documentRowPrefix(0)): number[] {
+    const { start, end } = rowRangeOfPrefix(head.slice(0, 2));
     return this.all.storages.map((_, shard) => {
       return [...this.all.engine(shard).shardParts.shard.tip.range(start, end)].length;
     });

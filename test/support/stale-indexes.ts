@@ -4,7 +4,12 @@ import { readDocument } from "../../src/bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../src/bson/types.ts";
 import { encodeDocument } from "../../src/bson/write.ts";
 import type { Session } from "../../src/engine/sessions/session.ts";
-import { bucketsOf, entriesHead, HEAD_BYTES, rangeOf } from "../../src/models/documents/rows.ts";
+import {
+  bucketDefinitionRange,
+  indexEntryPrefix,
+  ROW_PREFIX_BYTES,
+  rowRangeOfPrefix,
+} from "../../src/models/documents/rows.ts";
 import type { Transaction } from "../../src/shard/transaction.ts";
 
 /** Makes every index with a collation stale, and applies `changes` to its stored definition. */
@@ -13,7 +18,7 @@ export async function makeIndexesStale(
   changes: Readonly<Record<string, BsonValue>> = {},
 ): Promise<void> {
   session.write((tx) => {
-    const { start, end } = bucketsOf();
+    const { start, end } = bucketDefinitionRange();
     for (const [row, value] of Array.from(tx.range(start, end))) {
       const bucket = readDocument(asBuffer(value));
       const indexes = (bucket.get("indexes") as readonly BsonDocument[]).map((index) => {
@@ -31,9 +36,12 @@ export async function makeIndexesStale(
 
 /** Alters the keys of an index's entries so that string lookups no longer find them. */
 function spoilEntries(tx: Transaction, indexId: number): void {
-  const { start, end } = rangeOf(entriesHead(indexId));
+  const { start, end } = rowRangeOfPrefix(indexEntryPrefix(indexId));
   for (const [row, value] of Array.from(tx.range(start, end))) {
     tx.delete(row);
-    tx.put(`${row.slice(0, HEAD_BYTES + 1)}?${row.slice(HEAD_BYTES + 1)}`, Buffer.from(value));
+    tx.put(
+      `${row.slice(0, ROW_PREFIX_BYTES + 1)}?${row.slice(ROW_PREFIX_BYTES + 1)}`,
+      Buffer.from(value),
+    );
   }
 }

@@ -1,34 +1,34 @@
 /** The dead letters page. It groups them by error and shows when each first and last occurred. */
-import { call } from "../../api/call.ts";
-import type { Answer } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
+import type { ApiResponse } from "../../api/call.ts";
 import type { DeadLetterError } from "../../api/schemas.ts";
 import { taskPermission } from "../../api/tasks.ts";
 import { Button, Select } from "../../parts/button.tsx";
-import { open } from "../../parts/dialog.tsx";
-import { Code, Empty, Head, Loaded, Section } from "../../parts/layout.tsx";
+import { openDialog } from "../../parts/dialog.tsx";
+import { Code, EmptyState, PageHeading, PollResult, Section } from "../../parts/layout.tsx";
 import { PagedTable } from "../../parts/paged-table.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { Distance, Time } from "../../parts/time.tsx";
-import { here, link, page, param, replace } from "../../state/address.ts";
+import { RelativeTime, Time } from "../../parts/time.tsx";
+import { currentUrlWith, pageUrl, currentPage, urlParam, replaceUrl } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
 import { usePages } from "../../state/paging.ts";
-import { useAnswer } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { copy } from "../../state/take-away.ts";
-import { count, plural, sum } from "../../text/figures.ts";
+import { useApiPoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
+import { copyToClipboard } from "../../state/take-away.ts";
+import { formatCount, plural, sum } from "../../text/figures.ts";
 import { DownloadButton } from "../events/download.tsx";
 import { payloadColumn } from "../events/event-list.tsx";
-import { listed } from "../events/neighbours.ts";
+import { lastEventList } from "../events/neighbours.ts";
 import { useRates } from "../overview/figures.tsx";
 import { ActiveTasks } from "../server/tasks.tsx";
-import { Purge, Retry, STILL_MS } from "./retry.tsx";
+import { PurgeDialog, RetryDialog, ONGOING_ERROR_MS } from "./retry.tsx";
 
-type Letter = Answer<"searchDeadLetters">["items"][number];
+type Letter = ApiResponse<"searchDeadLetters">["items"][number];
 
 export function DeadLetters() {
-  const topic = param("topic");
-  const all = useAnswer("listDeadLetterErrors", {}).value?.errors;
+  const topic = urlParam("topic");
+  const all = useApiPoll("listDeadLetterErrors", {}).value?.errors;
   const errors = all?.filter((each) => each.topic === (topic ?? each.topic)) ?? [];
   const names = [
     ...new Set([...(all ?? []).map((each) => each.topic), ...(topic ? [topic] : [])]),
@@ -39,30 +39,30 @@ export function DeadLetters() {
     errors.length === 0 ? "Dead letters" : `${letters}, ${plural(errors.length, "error")}`;
   return (
     <>
-      <Head title={title} name="Dead letters">
+      <PageHeading title={title} name="Dead letters">
         <Select
           label="Topic"
           options={options}
           value={topic ?? ""}
-          onChange={(name) => replace(link("dead-letters", { topic: name }))}
+          onChange={(name) => replaceUrl(pageUrl("dead-letters", { topic: name }))}
         />
-      </Head>
+      </PageHeading>
       <ActiveTasks topic={topic} actions={["retry", "purge"]} />
-      <DeadErrors topic={topic} />
+      <DeadLetterErrors topic={topic} />
     </>
   );
 }
 
-export function DeadErrors({ topic }: { readonly topic: string | undefined }) {
-  const poll = useAnswer("listDeadLetterErrors", page.value === "topic" ? { topic } : {});
+export function DeadLetterErrors({ topic }: { readonly topic: string | undefined }) {
+  const poll = useApiPoll("listDeadLetterErrors", currentPage.value === "topic" ? { topic } : {});
   const rows = poll.value?.errors.filter((each) => each.topic === (topic ?? each.topic)) ?? [];
   const fits = (each: DeadLetterError): boolean =>
-    each.topic === (param("of") ?? each.topic) &&
-    each.group === (param("group") ?? each.group) &&
-    each.pattern === (param("pattern") ?? each.pattern);
+    each.topic === (urlParam("of") ?? each.topic) &&
+    each.group === (urlParam("group") ?? each.group) &&
+    each.pattern === (urlParam("pattern") ?? each.pattern);
   const chosen = rows.find(fits) ?? rows[0];
   const href = ({ topic: of, group, pattern }: DeadLetterError): string =>
-    here({ of, group, pattern });
+    currentUrlWith({ of, group, pattern });
   const columns: readonly Column<DeadLetterError>[] = [
     {
       title: "Error",
@@ -75,20 +75,20 @@ export function DeadErrors({ topic }: { readonly topic: string | undefined }) {
     },
     { title: "Topic", cell: (each) => each.topic },
     { title: "Group", cell: ({ group }) => group },
-    { title: "Events", kind: "number", cell: (each) => <b>{count(each.count)}</b> },
+    { title: "Events", kind: "number", cell: (each) => <b>{formatCount(each.count)}</b> },
     { title: "First", kind: "number", isSpare: true, cell: ({ firstAt }) => <Time at={firstAt} /> },
     {
       title: "Last",
       kind: "number",
       cell: ({ lastAt }) => (
-        <span class={now() - lastAt < STILL_MS ? "bad" : undefined}>
-          <Distance at={lastAt} />
+        <span class={now() - lastAt < ONGOING_ERROR_MS ? "bad" : undefined}>
+          <RelativeTime at={lastAt} />
         </span>
       ),
     },
   ];
   return (
-    <Loaded poll={poll}>
+    <PollResult poll={poll}>
       {({ complete }) =>
         chosen === undefined ? (
           <NoneLeft topic={topic} />
@@ -106,7 +106,7 @@ export function DeadErrors({ topic }: { readonly topic: string | undefined }) {
           </>
         )
       }
-    </Loaded>
+    </PollResult>
   );
 }
 
@@ -114,13 +114,18 @@ const letterColumns: readonly Column<Letter>[] = [
   {
     title: "Id",
     cell: ({ topic, id }) => (
-      <a class="mono" href={link("event", { topic, id })}>
+      <a class="mono" href={pageUrl("event", { topic, id })}>
         {id}
       </a>
     ),
   },
   { title: "Failed at", cell: ({ deadAt }) => <Time at={deadAt} /> },
-  { title: "Attempts", kind: "number", isSpare: true, cell: ({ attempts }) => count(attempts) },
+  {
+    title: "Attempts",
+    kind: "number",
+    isSpare: true,
+    cell: ({ attempts }) => formatCount(attempts),
+  },
   payloadColumn,
 ];
 
@@ -128,28 +133,28 @@ function Letters({ error }: { readonly error: DeadLetterError }) {
   const { topic, group, pattern, example } = error;
   const filter = { topic, group, pattern };
   const pages = usePages(["dead", filter], (after, signal) =>
-    call("searchDeadLetters", { ...filter, after, limit: 100, payloadBytesMax: 200 }, signal),
+    callApi("searchDeadLetters", { ...filter, after, limit: 100, payloadBytesMax: 200 }, signal),
   );
-  listed.events = pages.state.value.items;
+  lastEventList.events = pages.state.value.items;
   const aside = (
     <>
-      <Button shortcut={["e", "copy the error"]} onClick={() => copy(example, "Error")}>
+      <Button shortcut={["e", "copy the error"]} onClick={() => copyToClipboard(example, "Error")}>
         Copy error
       </Button>
       <DownloadButton
         name={`${topic}-dead-letters`}
-        load={(after) => call("searchDeadLetters", { ...filter, after, limit: 1000 })}
+        load={(after) => callApi("searchDeadLetters", { ...filter, after, limit: 1000 })}
       />
-      {may(taskPermission("purge")) && (
-        <Button kind="danger" onClick={() => open(<Purge error={error} />)}>
+      {hasPermission(taskPermission("purge")) && (
+        <Button kind="danger" onClick={() => openDialog(<PurgeDialog error={error} />)}>
           Purge…
         </Button>
       )}
-      {may(taskPermission("retry")) && (
+      {hasPermission(taskPermission("retry")) && (
         <Button
           kind="primary"
           shortcut={["r", "deliver again"]}
-          onClick={() => open(<Retry error={error} />)}
+          onClick={() => openDialog(<RetryDialog error={error} />)}
         >
           Deliver again…
         </Button>
@@ -177,5 +182,5 @@ function NoneLeft({ topic }: { readonly topic: string | undefined }) {
   // A bin spans more than an hour, so only whole days are shown.
   const days = rates && Math.floor(((rates.died.length - 1 - bin) * rates.stepMs) / 86_400_000);
   const last = days ? `${plural(days, "day")} ago` : "within the last day";
-  return <Empty>No dead letters.{bin >= 0 && ` The last one occurred ${last}.`}</Empty>;
+  return <EmptyState>No dead letters.{bin >= 0 && ` The last one occurred ${last}.`}</EmptyState>;
 }

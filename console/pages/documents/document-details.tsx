@@ -1,18 +1,18 @@
 /** Shows, edits and inserts a single document. Document ids are passed as JSON text. */
-import { call, JsonText } from "../../api/call.ts";
+import { callApi, JsonText } from "../../api/call.ts";
 import { Button } from "../../parts/button.tsx";
-import { askFirst, Dialog, open } from "../../parts/dialog.tsx";
-import type { Form } from "../../parts/dialog.tsx";
+import { confirmAction, Dialog, openDialog } from "../../parts/dialog.tsx";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/fields.tsx";
-import { Empty, Loaded, Section } from "../../parts/layout.tsx";
-import { SHOWN_BYTES, Value } from "../../parts/value.tsx";
-import { go, here, link, replace } from "../../state/address.ts";
+import { EmptyState, PollResult, Section } from "../../parts/layout.tsx";
+import { DISPLAY_BYTES_MAX, ValueViewer } from "../../parts/value.tsx";
+import { navigate, currentUrlWith, pageUrl, replaceUrl } from "../../state/address.ts";
 import { usePoll } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { indented, isJson, objectOf } from "../../text/json-text.ts";
-import { shownValue, typedText } from "./document-text.ts";
-import { updateOf } from "./document-update.ts";
-import { find } from "./find.ts";
+import { hasPermission } from "../../state/session.ts";
+import { indentJson, isJson, buildJsonObject } from "../../text/json-text.ts";
+import { formatCellValue, simplifyExtendedJson } from "./document-text.ts";
+import { updateFromEdit } from "./document-update.ts";
+import { findDocuments } from "./find.ts";
 
 interface Props {
   readonly bucket: string;
@@ -24,44 +24,44 @@ interface Props {
  */
 function filterOf(id: string, conditions: readonly (readonly [string, string])[] = []): string {
   if (!isJson(id)) throw new Error(`The id ${id} is not JSON`);
-  return objectOf([["_id", `{"$eq":${id}}`], ...conditions]);
+  return buildJsonObject([["_id", `{"$eq":${id}}`], ...conditions]);
 }
 
 export function DocumentDetails({ bucket, id }: Props) {
   const poll = usePoll(
     ["document", bucket, id],
-    async (signal) => (await find(bucket, { filter: filterOf(id) }, signal)).items,
+    async (signal) => (await findDocuments(bucket, { filter: filterOf(id) }, signal)).items,
   );
   const [text] = poll.value ?? [];
-  const name = isJson(id) ? shownValue(id) : id;
+  const name = isJson(id) ? formatCellValue(id) : id;
   const remove = async (): Promise<string> => {
-    await call("deleteDocuments", {
+    await callApi("deleteDocuments", {
       bucket,
       body: JsonText.of(
-        objectOf([
+        buildJsonObject([
           ["filter", filterOf(id)],
           ["multi", "false"],
         ]),
       ),
     });
-    replace(here({ id: undefined }));
+    replaceUrl(currentUrlWith({ id: undefined }));
     return `Deleted ${name}`;
   };
   const aside = text !== undefined && (
     <>
-      {may("updateDocuments") && text.length <= SHOWN_BYTES && (
+      {hasPermission("updateDocuments") && text.length <= DISPLAY_BYTES_MAX && (
         <Button
           shortcut={["e", "edit"]}
-          onClick={() => open(<Edit bucket={bucket} id={id} old={text} />)}
+          onClick={() => openDialog(<Edit bucket={bucket} id={id} old={text} />)}
         >
           Edit…
         </Button>
       )}
-      {may("deleteDocuments") && (
+      {hasPermission("deleteDocuments") && (
         <Button
           kind="danger"
           onClick={() =>
-            askFirst({ title: `Delete ${name}`, action: "Delete the document" }, remove)
+            confirmAction({ title: `Delete ${name}`, action: "Delete the document" }, remove)
           }
         >
           Delete…
@@ -72,33 +72,33 @@ export function DocumentDetails({ bucket, id }: Props) {
   return (
     <div class="beside">
       <Section title={<code>{name}</code>} aside={aside}>
-        <Loaded poll={poll}>
+        <PollResult poll={poll}>
           {() =>
             text === undefined ? (
-              <Empty>There is no such document.</Empty>
+              <EmptyState>There is no such document.</EmptyState>
             ) : (
-              <Value title="Document" name={`${name}.json`} value={text} />
+              <ValueViewer title="Document" name={`${name}.json`} value={text} />
             )
           }
-        </Loaded>
+        </PollResult>
       </Section>
     </div>
   );
 }
 
 function Edit({ bucket, id, old }: Props & { readonly old: string }) {
-  const save = async (form: Form): Promise<string> => {
-    const { update, conditions = [] } = updateOf(old, form("document")) ?? {};
+  const save = async (form: FormValueGetter): Promise<string> => {
+    const { update, conditions = [] } = updateFromEdit(old, form("document")) ?? {};
     if (update === undefined) return "Nothing was changed";
     const body = JsonText.of(
-      objectOf([
+      buildJsonObject([
         ["filter", filterOf(id, conditions)],
         ["update", update],
         ["multi", "false"],
       ]),
     );
-    if ((await call("updateDocuments", { bucket, body })).matched > 0)
-      return `Saved ${shownValue(id)}`;
+    if ((await callApi("updateDocuments", { bucket, body })).matched > 0)
+      return `Saved ${formatCellValue(id)}`;
     throw new Error(
       conditions.length === 0
         ? "Not saved: the document has been deleted"
@@ -107,12 +107,12 @@ function Edit({ bucket, id, old }: Props & { readonly old: string }) {
     );
   };
   return (
-    <Dialog title={`Edit ${shownValue(id)}`} action="Save" onSubmit={save}>
+    <Dialog title={`Edit ${formatCellValue(id)}`} action="Save" onSubmit={save}>
       <Field
         label="Document"
         name="document"
         rows={16}
-        initial={indented(old)}
+        initial={indentJson(old)}
         hint={
           "Only changed values are written, and numbers keep their types. " +
           '5 is an Int32, 5.0 a Double, {"$numberLong": "5"} an Int64'
@@ -122,14 +122,19 @@ function Edit({ bucket, id, old }: Props & { readonly old: string }) {
   );
 }
 
-export function Insert({ bucket }: { readonly bucket: string | undefined }) {
-  const insert = async (form: Form): Promise<string> => {
-    const { id } = await call("insertDocuments", {
+export function InsertDocumentDialog({ bucket }: { readonly bucket: string | undefined }) {
+  const insert = async (form: FormValueGetter): Promise<string> => {
+    const { id } = await callApi("insertDocuments", {
       bucket: form("bucket"),
       body: JsonText.of(form("document")),
       json: "canonical",
     });
-    go(link("documents", { bucket: form("bucket"), id: typedText(JSON.stringify(id)) }));
+    navigate(
+      pageUrl("documents", {
+        bucket: form("bucket"),
+        id: simplifyExtendedJson(JSON.stringify(id)),
+      }),
+    );
     return "Inserted";
   };
   return (

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { parseExtendedDocument, printExtendedJson } from "../../../src/bson/extended-json.ts";
-import { indented } from "../../text/json-text.ts";
-import { typedText } from "./document-text.ts";
-import { updateOf } from "./document-update.ts";
+import { indentJson } from "../../text/json-text.ts";
+import { simplifyExtendedJson } from "./document-text.ts";
+import { updateFromEdit } from "./document-update.ts";
 
 const { value } = fc.letrec<{ value: unknown }>((tie) => ({
   value: fc.oneof(
@@ -27,24 +27,24 @@ const { value } = fc.letrec<{ value: unknown }>((tie) => ({
 const canonical = (text: string): string =>
   printExtendedJson(parseExtendedDocument(text), { isCanonical: true });
 
-test("typedText() preserves every type, and saving it unedited changes nothing", () => {
+test("simplifyExtendedJson() preserves every type, and saving it unedited changes nothing", () => {
   fc.assert(
     fc.property(value, (v) => {
       const stored = canonical(JSON.stringify({ _id: 1, v }));
-      const text = typedText(stored);
-      assert.equal(canonical(indented(text)), stored);
-      assert.equal(updateOf(text, indented(text)), undefined);
+      const text = simplifyExtendedJson(stored);
+      assert.equal(canonical(indentJson(text)), stored);
+      assert.equal(updateFromEdit(text, indentJson(text)), undefined);
     }),
   );
 });
 
-test("updateOf() produces valid JSON for any edit", () => {
+test("updateFromEdit() produces valid JSON for any edit", () => {
   fc.assert(
     fc.property(value, value, (...both) => {
       const [old = "", edited = ""] = both.map((v) =>
-        typedText(canonical(JSON.stringify({ _id: 1, v }))),
+        simplifyExtendedJson(canonical(JSON.stringify({ _id: 1, v }))),
       );
-      const { update = "{}", conditions = [] } = updateOf(old, indented(edited)) ?? {};
+      const { update = "{}", conditions = [] } = updateFromEdit(old, indentJson(edited)) ?? {};
       for (const json of [update, ...conditions.map(([, each]) => each)])
         assert.doesNotThrow(() => parseExtendedDocument(json));
     }),

@@ -1,10 +1,10 @@
 /** Handles documents as JSON text without parsing them, so that numbers are never rounded. */
-import { isJson, objectOf } from "../../text/json-text.ts";
+import { isJson, buildJsonObject } from "../../text/json-text.ts";
 
 /**
  * Converts the filter input to JSON. It accepts a MongoDB filter or terms like `city=Rome age>30`.
  */
-export function filterOf(line: string): string {
+export function parseDocumentFilter(line: string): string {
   if (line.trimStart().startsWith("{")) return line;
   const operators: Readonly<Record<string, string>> = {
     "=": "$eq",
@@ -19,7 +19,9 @@ export function filterOf(line: string): string {
     /(?<!\S)([^\s=!<>]+) ?(!?=|[<>]=?) ?("(?:[^"\\]|\\.)*"|\S+)/g,
     (...[, field, sign, value]: string[]) => {
       const json = valueOf(field ?? "", value ?? "");
-      conditions.push(objectOf([[field ?? "", objectOf([[operators[sign ?? ""] ?? "", json]])]]));
+      conditions.push(
+        buildJsonObject([[field ?? "", buildJsonObject([[operators[sign ?? ""] ?? "", json]])]]),
+      );
       return "";
     },
   );
@@ -34,7 +36,7 @@ function valueOf(field: string, text: string): string {
 }
 
 /** Formats a JSON value for a table cell, without quotes or Extended JSON wrappers. */
-export function shownValue(json = ""): string {
+export function formatCellValue(json = ""): string {
   const [, inner = json] = /^\{"\$(?:oid|date|number\w+)":("[^"]*")\}$/.exec(json) ?? [];
   return inner.startsWith('"') ? JSON.parse(inner) : inner;
 }
@@ -47,7 +49,7 @@ const ISO_MS_MAX = Date.UTC(10_000, 0) - 1;
  * Unlike the relaxed form, it keeps the wrapper of an Int64. The patterns cannot match inside a
  * string, because quotes are escaped there.
  */
-export function typedText(canonical: string): string {
+export function simplifyExtendedJson(canonical: string): string {
   return canonical
     .replaceAll(/\{"\$number(?:Int|Double)":"(-?\d[\d.e+-]*)"\}/g, "$1")
     .replaceAll(/\{"\$date":\{"\$numberLong":"(\d+)"\}\}/g, (all, ms: string) => {

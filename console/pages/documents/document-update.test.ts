@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { updateOf } from "./document-update.ts";
+import { updateFromEdit } from "./document-update.ts";
 
 test("an edit writes only the fields that were touched", () => {
   const old = '{"_id":1,"big":9007199254740993,"a":{"n":{"$numberLong":"5"},"s":"x"},"b":2}';
-  assert.equal(updateOf(old, old.replaceAll(",", ", ")), undefined);
-  assert.deepEqual(updateOf(old, old.replace('"x"},"b":2', '"y","t":1}')), {
+  assert.equal(updateFromEdit(old, old.replaceAll(",", ", ")), undefined);
+  assert.deepEqual(updateFromEdit(old, old.replace('"x"},"b":2', '"y","t":1}')), {
     update: '{"$set":{"a.s":"y","a.t":1},"$unset":{"b":1}}',
     conditions: [],
   });
-  assert.throws(() => updateOf(old, "[1]"), /not a JSON object/);
-  assert.throws(() => updateOf(old, '{"_id":2}'), /The _id is 2: expected 1/);
+  assert.throws(() => updateFromEdit(old, "[1]"), /not a JSON object/);
+  assert.throws(() => updateFromEdit(old, '{"_id":2}'), /The _id is 2: expected 1/);
 });
 
 test("a plain number keeps the type of the number that it replaces", () => {
@@ -27,14 +27,14 @@ test("a plain number keeps the type of the number that it replaces", () => {
     ["[1.0,2]", "[2,1.0]", "[2,1.0]"],
   ];
   for (const [old, typed, written] of cases) {
-    const { update } = updateOf(`{"_id":1,"n":${old}}`, `{"_id":1,"n":${typed}}`) ?? {};
+    const { update } = updateFromEdit(`{"_id":1,"n":${old}}`, `{"_id":1,"n":${typed}}`) ?? {};
     assert.equal(update, `{"$set":{"n":${written}}}`);
   }
 });
 
 test("an edit that paths cannot express replaces the value, provided the stored value is unchanged", () => {
   const old = '{"_id":1,"a":[1],"o":{"x":1,"y":2}}';
-  assert.deepEqual(updateOf(old, '{"_id":1,"a":[1, 2.0],"o":{"y":2,"x":1}}'), {
+  assert.deepEqual(updateFromEdit(old, '{"_id":1,"a":[1, 2.0],"o":{"y":2,"x":1}}'), {
     update: '{"$set":{"a":[1,2.0],"o":{"y":2,"x":1}}}',
     conditions: [
       ["a", '{"$eq":[1]}'],
@@ -43,5 +43,5 @@ test("an edit that paths cannot express replaces the value, provided the stored 
   });
   const conditions = [["$expr", `{"$eq":["$$ROOT",{"$literal":${old}}]}`]];
   for (const edited of ['{"_id":1,"a.0":5}', '{"_id":1,"z":1,"a":[1]}', '{"_id":1,"z":1,"b":2}'])
-    assert.deepEqual(updateOf(old, edited), { update: edited, conditions });
+    assert.deepEqual(updateFromEdit(old, edited), { update: edited, conditions });
 });

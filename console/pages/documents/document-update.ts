@@ -6,7 +6,7 @@
  * (reordered fields, or a name with a dot). Such a replacement applies only if the stored value
  * still equals the original text.
  */
-import { isJson, membersOf, objectOf } from "../../text/json-text.ts";
+import { isJson, splitJsonMembers, buildJsonObject } from "../../text/json-text.ts";
 
 type Entry = readonly [path: string, json: string];
 type Members = ReadonlyMap<string, string>;
@@ -25,23 +25,23 @@ interface Changes {
 }
 
 /** Returns the update between two texts in typedText() format, or undefined if nothing changed. */
-export function updateOf(old: string, edited: string): DocumentUpdate | undefined {
+export function updateFromEdit(old: string, edited: string): DocumentUpdate | undefined {
   if (!isJson(edited) || !edited.trimStart().startsWith("{"))
     throw new Error("The document is not a JSON object");
-  const before = membersOf(old);
+  const before = splitJsonMembers(old);
   const id = before.get("_id") ?? "";
-  const after = new Map([["_id", id], ...withOldTypes(before, membersOf(edited))]);
+  const after = new Map([["_id", id], ...withOldTypes(before, splitJsonMembers(edited))]);
   if (after.get("_id") !== id)
     throw new Error(`The _id is ${after.get("_id")}: expected ${id}, since it cannot be changed`);
   if (!hasPaths(before, after)) {
     const isSame = `{"$eq":["$$ROOT",{"$literal":${old}}]}`;
-    return { update: objectOf(after), conditions: [["$expr", isSame]] };
+    return { update: buildJsonObject(after), conditions: [["$expr", isSame]] };
   }
   const changes: Changes = { $set: [], $unset: [], conditions: [] };
   collect({ before, after, prefix: "" }, changes);
   const used = (["$set", "$unset"] as const).filter((name) => changes[name].length > 0);
   if (used.length === 0) return undefined;
-  const update = objectOf(used.map((name) => [name, objectOf(changes[name])]));
+  const update = buildJsonObject(used.map((name) => [name, buildJsonObject(changes[name])]));
   return { update, conditions: changes.conditions };
 }
 
@@ -54,7 +54,11 @@ function collect(
     const [path, old = ""] = [prefix + name, before.get(name)];
     if (old === json) continue;
     if (isObject(old) && isObject(json)) {
-      const inner = { before: membersOf(old), after: membersOf(json), prefix: `${path}.` };
+      const inner = {
+        before: splitJsonMembers(old),
+        after: splitJsonMembers(json),
+        prefix: `${path}.`,
+      };
       if (hasPaths(inner.before, inner.after)) {
         collect(inner, changes);
         continue;
@@ -97,9 +101,9 @@ function withOldTypes(before: Members, after: Members): Entry[] {
 function withOldType(old: string, json: string): string {
   if (old === json) return json;
   if (isObject(old) && isObject(json))
-    return objectOf(withOldTypes(membersOf(old), membersOf(json)));
+    return buildJsonObject(withOldTypes(splitJsonMembers(old), splitJsonMembers(json)));
   if (isArray(old) && isArray(json)) {
-    const [before, after] = [old, json].map((each) => [...membersOf(each).values()]);
+    const [before, after] = [old, json].map((each) => [...splitJsonMembers(each).values()]);
     // If items were added, removed or moved, the position does not identify the replaced item.
     if (before === undefined || after?.length !== before.length) return json;
     const known = new Set(before);

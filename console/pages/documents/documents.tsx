@@ -1,19 +1,19 @@
 /** The documents page, which lists the documents of a bucket with their fields as columns. */
 import { Button, Select } from "../../parts/button.tsx";
-import { open } from "../../parts/dialog.tsx";
-import { Filter } from "../../parts/fields.tsx";
-import { Empty, Head, Loaded, Tabs } from "../../parts/layout.tsx";
+import { openDialog } from "../../parts/dialog.tsx";
+import { FilterInput } from "../../parts/fields.tsx";
+import { EmptyState, PageHeading, PollResult, Tabs } from "../../parts/layout.tsx";
 import { PagedTable } from "../../parts/paged-table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { go, here, link, param } from "../../state/address.ts";
+import { navigate, currentUrlWith, pageUrl, urlParam } from "../../state/address.ts";
 import { usePages } from "../../state/paging.ts";
 import type { Page } from "../../state/paging.ts";
-import { useAnswer } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { isJson, membersOf, objectOf } from "../../text/json-text.ts";
+import { useApiPoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
+import { isJson, splitJsonMembers, buildJsonObject } from "../../text/json-text.ts";
 import { DownloadButton } from "../events/download.tsx";
-import { DocumentDetails, Insert } from "./document-details.tsx";
-import { filterOf, shownValue } from "./document-text.ts";
+import { DocumentDetails, InsertDocumentDialog } from "./document-details.tsx";
+import { parseDocumentFilter, formatCellValue } from "./document-text.ts";
 import { Indexes } from "./indexes.tsx";
 import { findPage } from "./find.ts";
 
@@ -23,48 +23,51 @@ const CELL_CHARACTERS = 120;
 type Fields = ReadonlyMap<string, string>;
 
 export function Documents() {
-  const poll = useAnswer("listBuckets", {}, 10_000);
+  const poll = useApiPoll("listBuckets", {}, 10_000);
   const names = poll.value?.buckets.map(({ name }) => name) ?? [];
-  const bucket = param("bucket") ?? names[0];
+  const bucket = urlParam("bucket") ?? names[0];
   return (
     <>
-      <Head title="Documents">
+      <PageHeading title="Documents">
         {bucket !== undefined && (
           <Select
             label="Bucket"
             options={names.map((name) => [name, name] as const)}
             value={bucket}
-            onChange={(name) => go(link("documents", { bucket: name }))}
+            onChange={(name) => navigate(pageUrl("documents", { bucket: name }))}
           />
         )}
-        {may("insertDocuments") && (
-          <Button shortcut={["n", "new document"]} onClick={() => open(<Insert bucket={bucket} />)}>
+        {hasPermission("insertDocuments") && (
+          <Button
+            shortcut={["n", "new document"]}
+            onClick={() => openDialog(<InsertDocumentDialog bucket={bucket} />)}
+          >
             New document
           </Button>
         )}
-      </Head>
-      <Loaded poll={poll}>
+      </PageHeading>
+      <PollResult poll={poll}>
         {() =>
           bucket === undefined ? (
-            <Empty>
+            <EmptyState>
               No buckets yet. To create one, insert a document here or with any MongoDB client.
-            </Empty>
+            </EmptyState>
           ) : (
             <Bucket key={bucket} bucket={bucket} />
           )
         }
-      </Loaded>
+      </PollResult>
     </>
   );
 }
 
 function Bucket({ bucket }: { readonly bucket: string }) {
-  const figure = useAnswer("getBucket", { bucket }, 10_000).value?.documents;
-  const mayRead = may("postFind");
-  const isIndexes = !mayRead || param("tab") === "indexes";
+  const figure = useApiPoll("getBucket", { bucket }, 10_000).value?.documents;
+  const mayRead = hasPermission("postFind");
+  const isIndexes = !mayRead || urlParam("tab") === "indexes";
   const tabs = [
-    { title: "Documents", figure, href: link("documents", { bucket }), isOpen: !isIndexes },
-    { title: "Indexes", href: link("documents", { bucket, tab: "indexes" }), isOpen: isIndexes },
+    { title: "Documents", figure, href: pageUrl("documents", { bucket }), isOpen: !isIndexes },
+    { title: "Indexes", href: pageUrl("documents", { bucket, tab: "indexes" }), isOpen: isIndexes },
   ];
   return (
     <>
@@ -79,18 +82,18 @@ function idOf(fields: Fields): string {
 }
 
 function columnOf(bucket: string, name: string): Column<Fields> {
-  const sort = param("sort");
+  const sort = urlParam("sort");
   const head = (
-    <a class="plain" href={here({ sort: sort === name ? `-${name}` : name })}>
+    <a class="plain" href={currentUrlWith({ sort: sort === name ? `-${name}` : name })}>
       {name}
       {sort === name ? " ↑" : sort === `-${name}` && " ↓"}
     </a>
   );
   const cell = (fields: Fields) => {
-    const text = shownValue(fields.get(name)).slice(0, CELL_CHARACTERS);
+    const text = formatCellValue(fields.get(name)).slice(0, CELL_CHARACTERS);
     if (name !== "_id") return text;
     return (
-      <a class="mono" href={here({ bucket, id: idOf(fields) })}>
+      <a class="mono" href={currentUrlWith({ bucket, id: idOf(fields) })}>
         {text || '""'}
       </a>
     );
@@ -99,22 +102,22 @@ function columnOf(bucket: string, name: string): Column<Fields> {
 }
 
 function DocumentList({ bucket }: { readonly bucket: string }) {
-  const [line = "", sort, id] = ["filter", "sort", "id"].map(param);
+  const [line = "", sort, id] = ["filter", "sort", "id"].map(urlParam);
   const read = async (
     after: string | undefined,
     pageSize: number,
     signal?: AbortSignal,
   ): Promise<Page<string>> => {
-    const filter = filterOf(line);
+    const filter = parseDocumentFilter(line);
     if (!isJson(filter)) throw new Error("The filter is not JSON");
     const order = sort && {
-      sort: objectOf([[sort.replace(/^-/, ""), sort.startsWith("-") ? "-1" : "1"]]),
+      sort: buildJsonObject([[sort.replace(/^-/, ""), sort.startsWith("-") ? "-1" : "1"]]),
     };
     return findPage(bucket, { after, pageSize, query: { filter, ...order } }, signal);
   };
   const pages = usePages(["documents", bucket, line, sort], async (after, signal) => {
     const { items, next } = await read(after, 100, signal);
-    return { items: items.map(membersOf), next };
+    return { items: items.map(splitJsonMembers), next };
   });
   const names = new Set(
     pages.state.value.items.slice(0, 100).flatMap((fields) => [...fields.keys()]),
@@ -125,7 +128,7 @@ function DocumentList({ bucket }: { readonly bucket: string }) {
   return (
     <>
       <div class="toolbar">
-        <Filter
+        <FilterInput
           label="Filter documents"
           name="filter"
           example={'city=Rome age>30   or   {"tags": {"$size": 2}}'}

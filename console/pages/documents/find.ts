@@ -1,23 +1,23 @@
 /** Queries documents and returns them as unparsed JSON text. */
-import { JsonText, send } from "../../api/call.ts";
+import { JsonText, sendApiRequest } from "../../api/call.ts";
 import { toApiError } from "../../api/request.ts";
 import type { Page } from "../../state/paging.ts";
-import { membersOf, objectOf } from "../../text/json-text.ts";
-import { typedText } from "./document-text.ts";
+import { splitJsonMembers, buildJsonObject } from "../../text/json-text.ts";
+import { simplifyExtendedJson } from "./document-text.ts";
 
 type Fields = Readonly<Record<string, string>>;
 
 /** Runs a find request. The values of `fields` and the returned `next` are JSON text. */
-export async function find(
+export async function findDocuments(
   bucket: string,
   fields: Fields,
   signal?: AbortSignal,
 ): Promise<Page<string>> {
-  const body = JsonText.of(objectOf(Object.entries(fields)));
-  const response = await send("postFind", { bucket, body, json: "canonical" }, signal);
-  const answer = membersOf(typedText(await response.text()));
+  const body = JsonText.of(buildJsonObject(Object.entries(fields)));
+  const response = await sendApiRequest("postFind", { bucket, body, json: "canonical" }, signal);
+  const answer = splitJsonMembers(simplifyExtendedJson(await response.text()));
   return {
-    items: [...membersOf(answer.get("documents") ?? "[]").values()],
+    items: [...splitJsonMembers(answer.get("documents") ?? "[]").values()],
     next: answer.get("next"),
   };
 }
@@ -33,10 +33,10 @@ export async function findPage(
 ): Promise<Page<string>> {
   const [skip = "0", cursor] = after?.split(" ") ?? [];
   const size = { pageSize: `${pageSize}` };
-  const anew = () => find(bucket, { ...query, ...size, skip }, signal);
+  const anew = () => findDocuments(bucket, { ...query, ...size, skip }, signal);
   const { items, next } = await (cursor === undefined
     ? anew()
-    : find(bucket, { ...size, after: cursor }, signal).catch((error: unknown) => {
+    : findDocuments(bucket, { ...size, after: cursor }, signal).catch((error: unknown) => {
         if (toApiError(error).code === "NOT_FOUND") return anew();
         throw error;
       }));

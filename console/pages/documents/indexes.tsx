@@ -1,23 +1,23 @@
 /** Lists, creates and drops the indexes of a bucket. */
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import type { Index } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
-import { askFirst, Dialog, open } from "../../parts/dialog.tsx";
-import type { Form } from "../../parts/dialog.tsx";
+import { confirmAction, Dialog, openDialog } from "../../parts/dialog.tsx";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/fields.tsx";
-import { Loaded } from "../../parts/layout.tsx";
+import { PollResult } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { useAnswer } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { duration } from "../../text/figures.ts";
+import { useApiPoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
+import { formatDuration } from "../../text/figures.ts";
 
 export function Indexes({ bucket }: { readonly bucket: string }) {
-  const poll = useAnswer("listIndexes", { bucket });
+  const poll = useApiPoll("listIndexes", { bucket });
   const drop = ({ name }: Index): void => {
     const text = "Queries that use it will read all documents.";
-    askFirst({ title: `Drop ${name}`, action: "Drop the index", text }, async () => {
-      await call("dropIndex", { bucket, name });
+    confirmAction({ title: `Drop ${name}`, action: "Drop the index", text }, async () => {
+      await callApi("dropIndex", { bucket, name });
       return `Dropped ${name}`;
     });
   };
@@ -40,7 +40,7 @@ export function Indexes({ bucket }: { readonly bucket: string }) {
           </span>
         ),
     },
-    may("dropIndex") && {
+    hasPermission("dropIndex") && {
       title: "Actions",
       kind: "action",
       cell: (index) =>
@@ -53,14 +53,14 @@ export function Indexes({ bucket }: { readonly bucket: string }) {
   ];
   return (
     <>
-      {may("createIndex") && (
+      {hasPermission("createIndex") && (
         <div class="toolbar">
-          <Button onClick={() => open(<NewIndex bucket={bucket} />)}>New index</Button>
+          <Button onClick={() => openDialog(<NewIndex bucket={bucket} />)}>New index</Button>
         </div>
       )}
-      <Loaded poll={poll}>
+      <PollResult poll={poll}>
         {({ indexes }) => <Table label="Indexes" columns={columns} rows={indexes} />}
-      </Loaded>
+      </PollResult>
     </>
   );
 }
@@ -72,7 +72,7 @@ function kindOf({
   partialFilter,
   expireAfterSeconds: seconds,
 }: Index): string {
-  const expiry = seconds !== undefined && `expires after ${duration(seconds * 1000)}`;
+  const expiry = seconds !== undefined && `expires after ${formatDuration(seconds * 1000)}`;
   return [
     unique && "unique",
     sparse && "sparse",
@@ -85,14 +85,14 @@ function kindOf({
 }
 
 function NewIndex({ bucket }: { readonly bucket: string }) {
-  const create = async (form: Form): Promise<string> => {
+  const create = async (form: FormValueGetter): Promise<string> => {
     const fields = form("fields")
       .split(/[\s,]+/)
       .filter(Boolean);
     const key = Object.fromEntries(
       fields.map((field) => [field.replace(/^-/, ""), field.startsWith("-") ? -1 : 1]),
     );
-    const { name } = await call("createIndex", {
+    const { name } = await callApi("createIndex", {
       bucket,
       wait: false,
       body: { key, unique: form("kind") === "unique" },

@@ -1,14 +1,14 @@
 /** Shows the progress and children of a batch on the page of its join event. */
 import { useEffect } from "preact/hooks";
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import type { Batch, BatchChild } from "../../api/schemas.ts";
-import { Empty, Loaded, Section } from "../../parts/layout.tsx";
+import { EmptyState, PollResult, Section } from "../../parts/layout.tsx";
 import { PagedTable } from "../../parts/paged-table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { link } from "../../state/address.ts";
+import { pageUrl } from "../../state/address.ts";
 import { usePages } from "../../state/paging.ts";
-import { useAnswer } from "../../state/poll.ts";
-import { count } from "../../text/figures.ts";
+import { useApiPoll } from "../../state/poll.ts";
+import { formatCount } from "../../text/figures.ts";
 
 const PAGE_ROWS = 100;
 const CELL_CHARACTERS = 200;
@@ -17,7 +17,7 @@ const columns: readonly Column<BatchChild>[] = [
   {
     title: "Child",
     cell: ({ topic, id }) => (
-      <a class="mono" href={link("event", { topic, id })}>
+      <a class="mono" href={pageUrl("event", { topic, id })}>
         {id}
       </a>
     ),
@@ -37,13 +37,13 @@ const columns: readonly Column<BatchChild>[] = [
 ];
 
 export function BatchSection({ id }: { readonly id: string }) {
-  const poll = useAnswer("getBatch", { id });
+  const poll = useApiPoll("getBatch", { id });
   return (
     <Section title={`Batch ${id}`}>
       {poll.error?.code === "NOT_FOUND" ? (
-        <Empty>The batch does not exist, or has expired.</Empty>
+        <EmptyState>The batch does not exist, or has expired.</EmptyState>
       ) : (
-        <Loaded poll={poll}>{(batch) => <Children id={id} batch={batch} />}</Loaded>
+        <PollResult poll={poll}>{(batch) => <Children id={id} batch={batch} />}</PollResult>
       )}
     </Section>
   );
@@ -53,7 +53,7 @@ function Children({ id, batch }: { readonly id: string; readonly batch: Batch })
   const { total, done, dead, cancelled } = batch;
   const unfinished = total - done - dead - cancelled;
   const pages = usePages(["children", id], (after, signal) =>
-    call("listBatchChildren", { id, after, limit: PAGE_ROWS }, signal),
+    callApi("listBatchChildren", { id, after, limit: PAGE_ROWS }, signal),
   );
   useEffect(() => {
     const { phase, items } = pages.state.peek();
@@ -67,7 +67,7 @@ function Children({ id, batch }: { readonly id: string; readonly batch: Batch })
         {Object.entries({ Children: total, ...figures }).map(([title, value]) => (
           <div>
             <dt>{title}</dt>
-            <dd class={title === "Dead" && value > 0 ? "bad" : undefined}>{count(value)}</dd>
+            <dd class={title === "Dead" && value > 0 ? "bad" : undefined}>{formatCount(value)}</dd>
           </div>
         ))}
       </dl>

@@ -2,41 +2,43 @@
  * Dialogs that reschedule and cancel events. Events selected by id are changed immediately, and
  * events selected by a filter are changed by a task on the server.
  */
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import type { TaskFilter } from "../../api/tasks.ts";
 import { Button } from "../../parts/button.tsx";
-import { Dialog, open } from "../../parts/dialog.tsx";
-import type { Form } from "../../parts/dialog.tsx";
-import { TimeField, typedTime } from "../../parts/fields.tsx";
-import { may } from "../../state/session.ts";
-import { count, plural } from "../../text/figures.ts";
+import { Dialog, openDialog } from "../../parts/dialog.tsx";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
+import { TimeField, parseTimeField } from "../../parts/fields.tsx";
+import { hasPermission } from "../../state/session.ts";
+import { formatCount, plural } from "../../text/figures.ts";
 import { TaskDialog } from "../server/task-dialog.tsx";
 
-export type Chosen = { readonly topic: string } & (
+export type EventSelection = { readonly topic: string } & (
   | { readonly ids: readonly string[] }
   | { readonly filter: Omit<TaskFilter, "topic"> }
 );
 
-export function ChangeButtons({ chosen }: { readonly chosen: Chosen }) {
+export function EventActionButtons({ chosen }: { readonly chosen: EventSelection }) {
   const isOne = "ids" in chosen && chosen.ids.length === 1;
   return (
     <>
-      {may("rescheduleEvents") && (
+      {hasPermission("rescheduleEvents") && (
         <>
           <Button
             shortcut={["m", "move"]}
-            onClick={() => open(<Move chosen={chosen} at="in 1 h" />)}
+            onClick={() => openDialog(<Move chosen={chosen} at="in 1 h" />)}
           >
             Move to…
           </Button>
-          <Button onClick={() => open(<Move chosen={chosen} at="now" />)}>Deliver now…</Button>
+          <Button onClick={() => openDialog(<Move chosen={chosen} at="now" />)}>
+            Deliver now…
+          </Button>
         </>
       )}
-      {may("cancelEvents") && (
+      {hasPermission("cancelEvents") && (
         <Button
           kind="danger"
           shortcut={["Delete", "cancel"]}
-          onClick={() => open(<Cancel chosen={chosen} />)}
+          onClick={() => openDialog(<Cancel chosen={chosen} />)}
         >
           {isOne ? "Cancel event…" : "Cancel events…"}
         </Button>
@@ -45,9 +47,9 @@ export function ChangeButtons({ chosen }: { readonly chosen: Chosen }) {
   );
 }
 
-function Move({ chosen, at }: { readonly chosen: Chosen; readonly at: string }) {
+function Move({ chosen, at }: { readonly chosen: EventSelection; readonly at: string }) {
   const field = <TimeField label="New time" name="at" initial={at} isRequired />;
-  const timeOf = (form: Form) => ({ at: typedTime(form("at")) });
+  const timeOf = (form: FormValueGetter) => ({ at: parseTimeField(form("at")) });
   if ("filter" in chosen) {
     const filter = { ...chosen.filter, topic: chosen.topic };
     return (
@@ -63,8 +65,8 @@ function Move({ chosen, at }: { readonly chosen: Chosen; readonly at: string }) 
     );
   }
   const { topic, ids } = chosen;
-  const move = async (form: Form): Promise<string> => {
-    const { rescheduled } = await call("rescheduleEvents", {
+  const move = async (form: FormValueGetter): Promise<string> => {
+    const { rescheduled } = await callApi("rescheduleEvents", {
       topic,
       body: { ids, ...timeOf(form) },
     });
@@ -82,7 +84,7 @@ function Move({ chosen, at }: { readonly chosen: Chosen; readonly at: string }) 
   );
 }
 
-function Cancel({ chosen }: { readonly chosen: Chosen }) {
+function Cancel({ chosen }: { readonly chosen: EventSelection }) {
   const warning = <p>Cancelled events are not delivered. This cannot be undone.</p>;
   if ("filter" in chosen) {
     const filter = { ...chosen.filter, topic: chosen.topic };
@@ -100,7 +102,7 @@ function Cancel({ chosen }: { readonly chosen: Chosen }) {
   }
   const { topic, ids } = chosen;
   const cancel = async (): Promise<string> =>
-    outcome("Cancelled", (await call("cancelEvents", { topic, body: { ids } })).cancelled, ids);
+    outcome("Cancelled", (await callApi("cancelEvents", { topic, body: { ids } })).cancelled, ids);
   return (
     <Dialog
       title={`Cancel ${named(ids)}`}
@@ -119,6 +121,7 @@ function named(ids: readonly string[]): string {
 }
 
 function outcome(verb: string, changed: number, ids: readonly string[]): string {
-  const rest = changed < ids.length ? `; ${count(ids.length - changed)} had finished already` : "";
+  const rest =
+    changed < ids.length ? `; ${formatCount(ids.length - changed)} had finished already` : "";
   return `${verb} ${plural(changed, "event")}${rest}`;
 }

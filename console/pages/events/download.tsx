@@ -2,11 +2,11 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { Button } from "../../parts/button.tsx";
-import { notice, tell } from "../../state/notices.ts";
+import { notice, showNotice } from "../../state/notices.ts";
 import { toApiError } from "../../api/request.ts";
 import type { Page } from "../../state/paging.ts";
 import { download } from "../../state/take-away.ts";
-import { count, plural } from "../../text/figures.ts";
+import { formatCount, plural } from "../../text/figures.ts";
 
 /** The size limit of a download, which is assembled in the browser's memory. */
 const CHARACTERS_MAX = 200_000_000;
@@ -38,9 +38,9 @@ export function DownloadButton({ name, load }: Props) {
       rows.value += items.length;
     } while (after !== undefined && length < CHARACTERS_MAX);
     download(`${name}.ndjson`, parts);
-    if (after === undefined) return tell(`Downloaded ${plural(rows.value, "row")}`);
+    if (after === undefined) return showNotice(`Downloaded ${plural(rows.value, "row")}`);
     throw new Error(
-      `The file has only the first ${count(rows.value)} rows: narrow the filter for the rest`,
+      `The file has only the first ${formatCount(rows.value)} rows: narrow the filter for the rest`,
     );
   };
   const toggle = async (): Promise<void> => {
@@ -53,7 +53,7 @@ export function DownloadButton({ name, load }: Props) {
   };
   return (
     <Button onClick={toggle}>
-      {rows.value === undefined ? "Download" : `Stop (${count(rows.value)} rows)`}
+      {rows.value === undefined ? "Download" : `Stop (${formatCount(rows.value)} rows)`}
     </Button>
   );
 }

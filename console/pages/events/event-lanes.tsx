@@ -6,11 +6,11 @@ import { Legend } from "../../parts/legend.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
-import { link } from "../../state/address.ts";
-import { tick } from "../../state/clock.ts";
-import { duration } from "../../text/figures.ts";
-import { noteText, stateNames, stretchesOf } from "./life.ts";
-import type { Stretch } from "./life.ts";
+import { pageUrl } from "../../state/address.ts";
+import { currentTime } from "../../state/clock.ts";
+import { formatDuration } from "../../text/figures.ts";
+import { describeHistoryEntry, stateNames, timelineIntervalsOf } from "./life.ts";
+import type { TimelineInterval } from "./life.ts";
 
 const marks = {
   waiting: "waited for a worker",
@@ -19,17 +19,17 @@ const marks = {
   dead: "failed",
 };
 
-type Row = EventHistory["groups"][number] & { readonly stretches: readonly Stretch[] };
+type Row = EventHistory["groups"][number] & { readonly stretches: readonly TimelineInterval[] };
 
 /** Sorts attempts last so they are drawn on top, since very short attempts are widened. */
-function attemptsLast(a: Stretch, b: Stretch): number {
+function attemptsLast(a: TimelineInterval, b: TimelineInterval): number {
   return Number(a.kind === "due") - Number(b.kind === "due");
 }
 
 export function EventLanes({ life }: { readonly life: EventHistory }) {
   const rows = life.groups.map((group): Row => ({
     ...group,
-    stretches: stretchesOf(life, group, tick.value),
+    stretches: timelineIntervalsOf(life, group, currentTime.value),
   }));
   const all = rows.flatMap(({ stretches }) => stretches);
   if (all.length === 0) return null;
@@ -48,7 +48,9 @@ export function EventLanes({ life }: { readonly life: EventHistory }) {
             y="10"
             height="14"
           >
-            <title>{note ? noteText(note) : `${marks[kind]}, ${duration(to - begin)}`}</title>
+            <title>
+              {note ? describeHistoryEntry(note) : `${marks[kind]}, ${formatDuration(to - begin)}`}
+            </title>
           </rect>
           {note?.error !== undefined && (
             <rect
@@ -67,7 +69,7 @@ export function EventLanes({ life }: { readonly life: EventHistory }) {
     {
       title: "Group",
       cell: ({ group }) => (
-        <a class="name" href={link("group", { topic: life.topic, group })}>
+        <a class="name" href={pageUrl("group", { topic: life.topic, group })}>
           {group}
         </a>
       ),
@@ -95,13 +97,13 @@ const noteColumns: readonly Column<Note>[] = [
     kind: "wide",
     cell: (note) => (
       <div class={note.error ? "bad wraps" : "wraps"} title={note.error}>
-        {noteText(note)}
+        {describeHistoryEntry(note)}
       </div>
     ),
   },
 ];
 
-export function Notes({ notes }: { readonly notes: readonly Note[] }) {
+export function EventHistoryTable({ notes }: { readonly notes: readonly Note[] }) {
   return notes.length === 0 ? null : (
     <Section title="History">
       <Table label="History" columns={noteColumns} rows={notes} />

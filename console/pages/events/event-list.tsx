@@ -2,28 +2,28 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo } from "preact/hooks";
-import { call } from "../../api/call.ts";
-import type { Given } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
+import type { ApiParams } from "../../api/call.ts";
 import type { FoundEvent } from "../../api/schemas.ts";
 import { taskOperations } from "../../api/tasks.ts";
 import { Button } from "../../parts/button.tsx";
-import { Filter } from "../../parts/fields.tsx";
+import { FilterInput } from "../../parts/fields.tsx";
 import { PagedTable } from "../../parts/paged-table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { Distance, Time } from "../../parts/time.tsx";
-import { link, param } from "../../state/address.ts";
+import { RelativeTime, Time } from "../../parts/time.tsx";
+import { pageUrl, urlParam } from "../../state/address.ts";
 import { usePages } from "../../state/paging.ts";
-import { changes } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { escaped, payloadOf } from "../../text/bytes.ts";
-import { count, size } from "../../text/figures.ts";
+import { mutationCount } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
+import { escapeBytes, payloadOf } from "../../text/bytes.ts";
+import { formatCount, formatBytes } from "../../text/figures.ts";
 import { parseFilterLine } from "../../text/filter-line.ts";
-import { isHeld } from "../../text/times.ts";
-import { ChangeButtons } from "./change-events.tsx";
+import { isHeldDueTime } from "../../text/times.ts";
+import { EventActionButtons } from "./change-events.tsx";
 import { DownloadButton } from "./download.tsx";
 import { stateNames } from "./life.ts";
-import { listed } from "./neighbours.ts";
-import { chosenSpan, TimeRange } from "./time-range.tsx";
+import { lastEventList } from "./neighbours.ts";
+import { selectedTimeRange, TimeRange } from "./time-range.tsx";
 
 const TAG_COLUMNS = 2;
 
@@ -37,46 +37,51 @@ interface Props {
 }
 
 export function EventList({ topic, state, id, empty }: Props) {
-  const [line, from, to] = ["filter", "from", "to"].map(param);
+  const [line, from, to] = ["filter", "from", "to"].map(urlParam);
   const key = JSON.stringify(["events", topic, state, id, line, from, to]);
   // Resolve relative times once, because a page token is only valid for its original time range.
-  const span = useMemo(chosenSpan, [key]);
+  const span = useMemo(selectedTimeRange, [key]);
   const filter = { state, id, ...span, ...parseFilterLine(line ?? "") };
-  const query: Given<"searchEvents"> = {
+  const query: ApiParams<"searchEvents"> = {
     ...filter,
     topic,
     order: state === undefined ? "newest" : "oldest",
   };
   const pages = usePages(key, (after, signal) =>
-    call("searchEvents", { ...query, after, limit: 100, payloadBytesMax: 200 }, signal),
+    callApi("searchEvents", { ...query, after, limit: 100, payloadBytesMax: 200 }, signal),
   );
   const selection = useSignal<ReadonlySet<string>>(new Set());
   const isAll = useSignal(false);
-  useEffect(() => void (selection.value = new Set()), [key, changes.value]);
+  useEffect(() => void (selection.value = new Set()), [key, mutationCount.value]);
   useEffect(() => void (isAll.value = false), [selection.value]);
   const { items, next } = pages.state.value;
-  listed.events = items;
-  const canChange = topic !== undefined && (may("cancelEvents") || may("rescheduleEvents"));
+  lastEventList.events = items;
+  const canChange =
+    topic !== undefined && (hasPermission("cancelEvents") || hasPermission("rescheduleEvents"));
   return (
     <>
       <div class="toolbar">
-        <Filter label="Filter events" name="filter" example="id:welcome-  region=eu  any text" />
+        <FilterInput
+          label="Filter events"
+          name="filter"
+          example="id:welcome-  region=eu  any text"
+        />
         <TimeRange />
         <DownloadButton
           name={topic ?? "events"}
-          load={(after) => call("searchEvents", { ...query, order: "any", after, limit: 1000 })}
+          load={(after) => callApi("searchEvents", { ...query, order: "any", after, limit: 1000 })}
         />
       </div>
       {canChange && selection.value.size > 0 && (
         <div class="selection">
-          <b>{isAll.value ? "All that match" : `${count(selection.value.size)} selected`}</b>
-          {!isAll.value && next !== undefined && may(taskOperations.start) && (
+          <b>{isAll.value ? "All that match" : `${formatCount(selection.value.size)} selected`}</b>
+          {!isAll.value && next !== undefined && hasPermission(taskOperations.start) && (
             <Button kind="link" onClick={() => (isAll.value = true)}>
               Select all that match
             </Button>
           )}
           <div class="actions">
-            <ChangeButtons
+            <EventActionButtons
               chosen={isAll.value ? { topic, filter } : { topic, ids: [...selection.value] }}
             />
           </div>
@@ -102,7 +107,7 @@ export function EventList({ topic, state, id, empty }: Props) {
 export const payloadColumn: Column<Pick<FoundEvent, "payload" | "payloadBase64">> = {
   title: "Payload",
   kind: "wide",
-  cell: (event) => <code class="dim">{event.payload ?? escaped(payloadOf(event))}</code>,
+  cell: (event) => <code class="dim">{event.payload ?? escapeBytes(payloadOf(event))}</code>,
 };
 
 function columnsOf(
@@ -118,7 +123,7 @@ function columnsOf(
     {
       title: "Id",
       cell: (event) => (
-        <a class="mono" href={link("event", { topic: event.topic, id: event.id })}>
+        <a class="mono" href={pageUrl("event", { topic: event.topic, id: event.id })}>
           {event.id}
         </a>
       ),
@@ -130,7 +135,7 @@ function columnsOf(
       isSpare: true,
       cell: ({ dueAt }) => (
         <span class="dim">
-          <Distance at={isHeld(dueAt) ? undefined : dueAt} />
+          <RelativeTime at={isHeldDueTime(dueAt) ? undefined : dueAt} />
         </span>
       ),
     },
@@ -138,7 +143,7 @@ function columnsOf(
       title: "State",
       cell: (event) => (
         <span class={event.state === "dead" ? "bad" : undefined}>
-          {isHeld(event.dueAt) ? "held" : stateNames[event.state]}
+          {isHeldDueTime(event.dueAt) ? "held" : stateNames[event.state]}
         </span>
       ),
     },
@@ -152,7 +157,7 @@ function columnsOf(
       title: "Size",
       kind: "number",
       isSpare: true,
-      cell: ({ payloadBytes }) => <span class="dim">{size(payloadBytes)}</span>,
+      cell: ({ payloadBytes }) => <span class="dim">{formatBytes(payloadBytes)}</span>,
     },
   ];
 }

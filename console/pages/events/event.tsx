@@ -1,43 +1,43 @@
 /** The page of a single event, with its state, history, payload and actions. */
-import { call, urlOf } from "../../api/call.ts";
+import { callApi, urlOf } from "../../api/call.ts";
 import type { EventHistory, EventLife } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
-import { Code, Facts, Head, Loaded, Section } from "../../parts/layout.tsx";
+import { Code, PropertyList, PageHeading, PollResult, Section } from "../../parts/layout.tsx";
 import { Time } from "../../parts/time.tsx";
-import { Value } from "../../parts/value.tsx";
-import { link, param, replace } from "../../state/address.ts";
-import { now, tick } from "../../state/clock.ts";
-import { act } from "../../state/notices.ts";
-import { useAnswer, usePoll } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
+import { ValueViewer } from "../../parts/value.tsx";
+import { pageUrl, urlParam, replaceUrl } from "../../state/address.ts";
+import { now, currentTime } from "../../state/clock.ts";
+import { runWithNotice } from "../../state/notices.ts";
+import { useApiPoll, usePoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
 import { useShortcuts } from "../../state/shortcuts.ts";
-import { copy } from "../../state/take-away.ts";
+import { copyToClipboard } from "../../state/take-away.ts";
 import { payloadOf } from "../../text/bytes.ts";
-import { count, plural } from "../../text/figures.ts";
-import { filterLine } from "../../text/filter-line.ts";
+import { formatCount, plural } from "../../text/figures.ts";
+import { formatFilterLine } from "../../text/filter-line.ts";
 import { BATCH_TAG, workflowOfTopic } from "../../text/job-names.ts";
-import { shellWord } from "../../text/quoting.ts";
-import { Changes } from "../server/changes.tsx";
+import { quoteShellArg } from "../../text/quoting.ts";
+import { RecentAuditEntries } from "../server/changes.tsx";
 import { BatchSection } from "./batch.tsx";
-import { ChangeButtons } from "./change-events.tsx";
-import { EventLanes, Notes } from "./event-lanes.tsx";
+import { EventActionButtons } from "./change-events.tsx";
+import { EventLanes, EventHistoryTable } from "./event-lanes.tsx";
 import { JobResult } from "./job-result.tsx";
-import { sentences } from "./life.ts";
+import { describeEventState } from "./life.ts";
 import { MissingEvent } from "./missing-event.tsx";
-import { neighbour } from "./neighbours.ts";
+import { adjacentEvent } from "./neighbours.ts";
 import { copyLink } from "./time-range.tsx";
 import { useEffect } from "preact/hooks";
 
 type Life = EventLife | EventHistory;
 
 export function EventPage() {
-  const [topic = "", id = ""] = [param("topic"), param("id")];
+  const [topic = "", id = ""] = [urlParam("topic"), urlParam("id")];
   const poll = usePoll(
     ["life", topic, id],
-    async (signal) => (await call("getEvent", { topic, id, history: true }, signal)) as Life,
+    async (signal) => (await callApi("getEvent", { topic, id, history: true }, signal)) as Life,
   );
   const { value: life, error } = poll;
-  const isOverdue = life?.state === "pending" && (life.dueAt ?? 0) <= tick.value;
+  const isOverdue = life?.state === "pending" && (life.dueAt ?? 0) <= currentTime.value;
   useEffect(() => void (isOverdue && poll.refresh()), [isOverdue]);
   const steps = (
     [
@@ -45,29 +45,35 @@ export function EventPage() {
       ["k", "previous event", -1],
     ] as const
   ).flatMap(([key, label, step]) => {
-    const other = neighbour({ topic, id }, step);
+    const other = adjacentEvent({ topic, id }, step);
     return other
-      ? [{ key, label, run: () => replace(link("event", { topic: other.topic, id: other.id })) }]
+      ? [
+          {
+            key,
+            label,
+            run: () => replaceUrl(pageUrl("event", { topic: other.topic, id: other.id })),
+          },
+        ]
       : [];
   });
   useShortcuts(steps);
-  const workflow = may("getWorkflowRun") && workflowOfTopic(topic);
+  const workflow = hasPermission("getWorkflowRun") && workflowOfTopic(topic);
   return (
     <>
       <p class="crumbs">
-        <a href={link("topic", { topic })}>{topic}</a> / event
+        <a href={pageUrl("topic", { topic })}>{topic}</a> / event
       </p>
-      <Head title={<span class="mono">{id}</span>} name={id}>
-        {workflow && <a href={link("run", { workflow, id })}>Workflow run</a>}
+      <PageHeading title={<span class="mono">{id}</span>} name={id}>
+        {workflow && <a href={pageUrl("run", { workflow, id })}>Workflow run</a>}
         <Button shortcut={["c", "copy link"]} onClick={() => copyLink()}>
           Copy link
         </Button>
         {life && !error && <Actions life={life} />}
-      </Head>
+      </PageHeading>
       {error?.code === "NOT_FOUND" ? (
         <MissingEvent topic={topic} id={id} />
       ) : (
-        <Loaded poll={poll}>{(value) => <Details life={value} />}</Loaded>
+        <PollResult poll={poll}>{(value) => <Details life={value} />}</PollResult>
       )}
     </>
   );
@@ -75,10 +81,12 @@ export function EventPage() {
 
 function Actions({ life }: { readonly life: Life }) {
   const { topic, id, state, groups } = life;
-  const dead = may("redriveDeadLetters") ? groups.filter((each) => each.state === "dead") : [];
+  const dead = hasPermission("redriveDeadLetters")
+    ? groups.filter((each) => each.state === "dead")
+    : [];
   const again = (group: string): Promise<void> =>
-    act(
-      call("redriveDeadLetters", { topic, body: { group, ids: [id] } }),
+    runWithNotice(
+      callApi("redriveDeadLetters", { topic, body: { group, ids: [id] } }),
       `${id} will be delivered to ${group} again`,
     );
   const isUnfinished = [state, ...groups.map((each) => each.state)].some((each) =>
@@ -86,10 +94,10 @@ function Actions({ life }: { readonly life: Life }) {
   );
   return (
     <>
-      {"meta" in life && may("payloads") && (
-        <Button onClick={() => copy(asCurl(life), "Command")}>Copy as curl</Button>
+      {"meta" in life && hasPermission("payloads") && (
+        <Button onClick={() => copyToClipboard(asCurl(life), "Command")}>Copy as curl</Button>
       )}
-      {isUnfinished && <ChangeButtons chosen={{ topic, ids: [id] }} />}
+      {isUnfinished && <EventActionButtons chosen={{ topic, ids: [id] }} />}
       {dead.map(({ group }, at) => (
         <Button
           kind="primary"
@@ -108,7 +116,7 @@ function asCurl({ topic, id, payload, payloadBase64, meta }: EventLife): string 
   const body = JSON.stringify({ id: `${id}-${now()}`, payload, payloadBase64, meta });
   const { href } = urlOf("publishEvent", { topic, body: { id } });
   const type = "-H 'content-type: application/json'";
-  return `curl ${shellWord(href)} ${type} --data-raw ${shellWord(body)}`;
+  return `curl ${quoteShellArg(href)} ${type} --data-raw ${quoteShellArg(body)}`;
 }
 
 function Details({ life }: { readonly life: Life }) {
@@ -119,16 +127,16 @@ function Details({ life }: { readonly life: Life }) {
       <EventLanes life={life} />
       <div class="columns">
         <div>
-          {"meta" in life && may("payloads") && (
-            <Value title="Payload" name={life.id} value={payloadOf(life)} />
+          {"meta" in life && hasPermission("payloads") && (
+            <ValueViewer title="Payload" name={life.id} value={payloadOf(life)} />
           )}
-          {may("payloads") && <JobResult topic={life.topic} id={life.id} />}
-          <Notes notes={life.history} />
+          {hasPermission("payloads") && <JobResult topic={life.topic} id={life.id} />}
+          <EventHistoryTable notes={life.history} />
         </div>
         <div>
           <LastError life={life} />
           {"meta" in life && <About life={life} />}
-          <Changes topic={life.topic} id={life.id} />
+          <RecentAuditEntries topic={life.topic} id={life.id} />
         </div>
       </div>
       {batch && <BatchSection id={batch} />}
@@ -137,7 +145,7 @@ function Details({ life }: { readonly life: Life }) {
 }
 
 function State({ life }: { readonly life: Life }) {
-  const [first, ...rest] = sentences(life, tick.value);
+  const [first, ...rest] = describeEventState(life, currentTime.value);
   const isBad = life.groups.some(({ state }) => state === "dead" || state === "retrying");
   return (
     <p class="state">
@@ -148,14 +156,14 @@ function State({ life }: { readonly life: Life }) {
 
 function LastError({ life: { topic, groups } }: { readonly life: Life }) {
   const failed = groups.find(({ lastError }) => lastError !== undefined);
-  const errors = useAnswer("listDeadLetterErrors", { topic }, Infinity).value?.errors ?? [];
+  const errors = useApiPoll("listDeadLetterErrors", { topic }, Infinity).value?.errors ?? [];
   if (failed?.lastError === undefined) return null;
   const { group, lastError, stack } = failed;
   const same = errors.find(
     (each) => each.group === group && hasParts(lastError, each.pattern.split("*")),
   );
   const aside = same && (
-    <a href={link("dead-letters", { topic, group, pattern: same.pattern })}>
+    <a href={pageUrl("dead-letters", { topic, group, pattern: same.pattern })}>
       {plural(same.count, "dead letter")} with this error
     </a>
   );
@@ -177,22 +185,22 @@ function hasParts(text: string, parts: readonly string[]): boolean {
 
 function About({ life }: { readonly life: EventLife }) {
   const tags = Object.entries(life.meta).map(([name, value]) => {
-    const filter = filterLine({ meta: { [name]: value } });
+    const filter = formatFilterLine({ meta: { [name]: value } });
     return (
-      <a href={link("search", { filter })}>
+      <a href={pageUrl("search", { filter })}>
         {name}={value}
       </a>
     );
   });
   return (
     <Section title="Details">
-      <Facts
+      <PropertyList
         facts={[
           ["Due", <Time at={life.dueAt ?? life.at} />],
           ["Published", <Time at={life.createdAt} />],
           ["Tags", tags.length > 0 && <span class="tags">{tags}</span>],
           ["Priority", life.priority],
-          ["Partition, offset", `${life.partition}, ${count(life.offset)}`],
+          ["Partition, offset", `${life.partition}, ${formatCount(life.offset)}`],
         ]}
       />
     </Section>

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EventHistory } from "../../api/schemas.ts";
-import { noteText, sentences, stretchesOf } from "./life.ts";
+import { describeHistoryEntry, describeEventState, timelineIntervalsOf } from "./life.ts";
 
 const life: EventHistory = {
   topic: "t",
@@ -28,7 +28,7 @@ const life: EventHistory = {
 
 test("an event's timeline is a sequence of waits, attempts and retry delays", () => {
   const lanes = life.groups.map((group) =>
-    stretchesOf(life, group, 12_000).map(({ kind, from, to }) => `${kind} ${from}-${to}`),
+    timelineIntervalsOf(life, group, 12_000).map(({ kind, from, to }) => `${kind} ${from}-${to}`),
   );
   assert.deepEqual(lanes, [
     ["due 1000-1000"],
@@ -37,13 +37,13 @@ test("an event's timeline is a sequence of waits, attempts and retry delays", ()
 });
 
 test("the group with the worst state is described first", () => {
-  assert.deepEqual(sentences(life, 12_000), [
+  assert.deepEqual(describeEventState(life, 12_000), [
     "Running on a worker of mailer for 3 s.",
     "Done in audit.",
   ]);
-  assert.deepEqual(life.history.map(noteText), [
+  assert.deepEqual(life.history.map(describeHistoryEntry), [
     "Attempt 1 acknowledged after 0 ms",
     "Attempt 1 failed after 1.5 s: No",
   ]);
-  assert.match(sentences({ ...life, state: "pending" }, 0).join(), /^Due in 1 s, at /);
+  assert.match(describeEventState({ ...life, state: "pending" }, 0).join(), /^Due in 1 s, at /);
 });

@@ -1,8 +1,8 @@
 /** Describes the lifecycle of an event as sentences and as intervals for a timeline. */
 import type { EventHistory, EventLife, Note, Notice } from "../../api/schemas.ts";
-import { duration, plural } from "../../text/figures.ts";
+import { formatDuration, plural } from "../../text/figures.ts";
 import { BATCH_TAG, workflowOfTopic } from "../../text/job-names.ts";
-import { distance, isHeld, moment } from "../../text/times.ts";
+import { formatRelativeTime, isHeldDueTime, formatShortTime } from "../../text/times.ts";
 
 export const stateNames = {
   pending: "due later",
@@ -15,9 +15,9 @@ export const stateNames = {
   removed: "removed",
 } as const;
 
-type InGroup = EventHistory["groups"][number];
+type GroupState = EventHistory["groups"][number];
 
-export interface Stretch {
+export interface TimelineInterval {
   /** The CSS class: "waiting" for a wait for a worker, "due" for an attempt, "done" for a delay. */
   readonly kind: "waiting" | "due" | "done";
   readonly from: number;
@@ -27,19 +27,21 @@ export interface Stretch {
 }
 
 /** Returns sentences that describe the event's state, starting with the worst group. */
-export function sentences(life: EventHistory, now: number): string[] {
+export function describeEventState(life: EventHistory, now: number): string[] {
   const { state, dueAt = now, groups, history } = life;
-  if (state === "pending" && isHeld(dueAt)) return ["Held.", reasonForHold(life)];
+  if (state === "pending" && isHeldDueTime(dueAt)) return ["Held.", reasonForHold(life)];
   if (state === "pending")
-    return [`Due ${distance(Math.max(dueAt, now), now)}, at ${moment(dueAt, now)}.`];
+    return [
+      `Due ${formatRelativeTime(Math.max(dueAt, now), now)}, at ${formatShortTime(dueAt, now)}.`,
+    ];
   if (state === "removed") return ["Finished, and removed by the topic's retention."];
   if (state === "cancelled") {
     const time = history.findLast(({ kind }) => kind === "cancelled")?.time;
-    return [time === undefined ? "Cancelled." : `Cancelled at ${moment(time, now)}.`];
+    return [time === undefined ? "Cancelled." : `Cancelled at ${formatShortTime(time, now)}.`];
   }
   if (groups.length === 0)
     return [
-      `Fired at ${moment(dueAt, now)}.`,
+      `Fired at ${formatShortTime(dueAt, now)}.`,
       "The topic has no group yet; the first worker that subscribes gets it.",
     ];
   const order = ["dead", "retrying", "running", "ready", "pending", "acknowledged"];
@@ -58,24 +60,25 @@ function reasonForHold({ topic, meta }: EventHistory & Partial<Pick<EventLife, "
   return "It is due when the running event with this id, or the batch that it joins, has ended.";
 }
 
-function sentenceOf(inGroup: InGroup, dueAt: number, now: number): string {
+function sentenceOf(inGroup: GroupState, dueAt: number, now: number): string {
   const { group, state, failures = 0, deadAt = now, nextAt = now, startedAt } = inGroup;
   const attempts = plural(failures, "attempt");
   if (state === "dead")
-    return `Dead letter in ${group} since ${moment(deadAt, now)}, after ${attempts}.`;
+    return `Dead letter in ${group} since ${formatShortTime(deadAt, now)}, after ${attempts}.`;
   if (state === "acknowledged") return `Done in ${group}.`;
-  const time = startedAt === undefined ? "" : ` for ${duration(now - startedAt)}`;
+  const time = startedAt === undefined ? "" : ` for ${formatDuration(now - startedAt)}`;
   if (state === "running") return `Running on a worker of ${group}${time}.`;
   if (state !== "retrying")
-    return `Fired at ${moment(dueAt, now)}; waiting for a worker of ${group}.`;
-  const next = nextAt > now ? `next attempt ${distance(nextAt, now)}` : "waiting for a worker";
+    return `Fired at ${formatShortTime(dueAt, now)}; waiting for a worker of ${group}.`;
+  const next =
+    nextAt > now ? `next attempt ${formatRelativeTime(nextAt, now)}` : "waiting for a worker";
   if (failures === 0) return `Queued for redelivery to ${group}; ${next}.`;
   return `Failed in ${group} (${attempts}); ${next}.`;
 }
 
-export function noteText(note: Note | Notice): string {
+export function describeHistoryEntry(note: Note | Notice): string {
   const { kind, time, attempt = 1, startedAt, error, from = time, to = time } = note;
-  const took = startedAt === undefined ? "" : ` after ${duration(time - startedAt)}`;
+  const took = startedAt === undefined ? "" : ` after ${formatDuration(time - startedAt)}`;
   const why = error === undefined ? "" : `: ${error}`;
   const texts: Readonly<Record<typeof kind, string>> = {
     fired: "Fell due",
@@ -83,9 +86,9 @@ export function noteText(note: Note | Notice): string {
     failed: `Attempt ${attempt} failed${took}${why}`,
     postponed: `Postponed by its worker${took}`,
     dead: `Dead letter; attempt ${attempt} failed${took}${why}`,
-    moved: isHeld(from)
-      ? `Released, due ${moment(to, time)}`
-      : `Moved from ${moment(from, time)} to ${moment(to, time)}`,
+    moved: isHeldDueTime(from)
+      ? `Released, due ${formatShortTime(to, time)}`
+      : `Moved from ${formatShortTime(from, time)} to ${formatShortTime(to, time)}`,
     cancelled: "Cancelled",
     redriven: "Queued for redelivery",
     purged: "Purged",
@@ -94,12 +97,18 @@ export function noteText(note: Note | Notice): string {
 }
 
 /** Returns the event's intervals in one group, in chronological order. */
-export function stretchesOf(life: EventHistory, inGroup: InGroup, now: number): Stretch[] {
-  const stretches: Stretch[] = [];
+export function timelineIntervalsOf(
+  life: EventHistory,
+  inGroup: GroupState,
+  now: number,
+): TimelineInterval[] {
+  const stretches: TimelineInterval[] = [];
   const { dueAt = now } = life;
   // The attempts of a held event were made before it was held.
-  let cursor = isHeld(dueAt) ? (life.history[0]?.startedAt ?? inGroup.startedAt ?? now) : dueAt;
-  const add = (kind: Stretch["kind"], to: number, note?: Note): void => {
+  let cursor = isHeldDueTime(dueAt)
+    ? (life.history[0]?.startedAt ?? inGroup.startedAt ?? now)
+    : dueAt;
+  const add = (kind: TimelineInterval["kind"], to: number, note?: Note): void => {
     if (to > cursor || note !== undefined)
       stretches.push({ kind, from: Math.min(cursor, to), to, ...(note && { note }) });
     cursor = Math.max(cursor, to);

@@ -1,43 +1,43 @@
 /** Explains why an event was not found, and suggests events with a similar id prefix. */
-import { Empty, Loading } from "../../parts/layout.tsx";
-import { link } from "../../state/address.ts";
-import { useAnswer } from "../../state/poll.ts";
-import { duration } from "../../text/figures.ts";
+import { EmptyState, Loading } from "../../parts/layout.tsx";
+import { pageUrl } from "../../state/address.ts";
+import { useApiPoll } from "../../state/poll.ts";
+import { formatDuration } from "../../text/figures.ts";
 import type { EventName } from "./neighbours.ts";
 
 export function MissingEvent({ topic, id }: EventName) {
-  const { value: settings, error } = useAnswer("getTopic", { topic }, Infinity);
+  const { value: settings, error } = useApiPoll("getTopic", { topic }, Infinity);
   const prefix = id.slice(0, Math.max(id.length - 2, 1));
   const alike =
-    useAnswer(
+    useApiPoll(
       "searchEvents",
       { topic, prefix, order: "any", limit: 10, payloadBytesMax: 0 },
       Infinity,
     ).value?.items ?? [];
-  const elsewhere = <a href={link("search", { id })}>Search all topics</a>;
+  const elsewhere = <a href={pageUrl("search", { id })}>Search all topics</a>;
   if (error !== undefined)
     return (
-      <Empty>
+      <EmptyState>
         {error.message}. {elsewhere}
-      </Empty>
+      </EmptyState>
     );
   if (settings === undefined) return <Loading />;
   return (
-    <Empty>
+    <EmptyState>
       <p>
         {topic} has no event with this id. Either it was never published, or it finished more than{" "}
-        {duration(settings.dedupTtlMs)} ago. {elsewhere}
+        {formatDuration(settings.dedupTtlMs)} ago. {elsewhere}
       </p>
       {alike.length > 0 && (
         <p class="tags">
           Ids with a similar prefix:{" "}
           {alike.map((each) => (
-            <a class="mono" href={link("event", { topic, id: each.id })}>
+            <a class="mono" href={pageUrl("event", { topic, id: each.id })}>
               {each.id}
             </a>
           ))}
         </p>
       )}
-    </Empty>
+    </EmptyState>
   );
 }

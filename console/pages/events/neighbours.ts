@@ -7,9 +7,9 @@ export interface EventName {
   readonly id: string;
 }
 
-export const listed: { events: readonly EventName[] } = { events: [] };
+export const lastEventList: { events: readonly EventName[] } = { events: [] };
 
-export function neighbour({ topic, id }: EventName, step: 1 | -1): EventName | undefined {
-  const at = listed.events.findIndex((each) => each.topic === topic && each.id === id);
-  return at < 0 ? undefined : listed.events[at + step];
+export function adjacentEvent({ topic, id }: EventName, step: 1 | -1): EventName | undefined {
+  const at = lastEventList.events.findIndex((each) => each.topic === topic && each.id === id);
+  return at < 0 ? undefined : lastEventList.events[at + step];
 }

@@ -1,12 +1,12 @@
 /** The button and dialog for publishing an event manually. */
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import { Button } from "../../parts/button.tsx";
-import { Dialog, open } from "../../parts/dialog.tsx";
-import type { Form } from "../../parts/dialog.tsx";
-import { Field, TimeField, typedTime } from "../../parts/fields.tsx";
-import { go, link } from "../../state/address.ts";
-import { useAnswer } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
+import { Dialog, openDialog } from "../../parts/dialog.tsx";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
+import { Field, TimeField, parseTimeField } from "../../parts/fields.tsx";
+import { navigate, pageUrl } from "../../state/address.ts";
+import { useApiPoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
 import { parseTags } from "../../text/filter-line.ts";
 
 interface Props {
@@ -15,12 +15,12 @@ interface Props {
 }
 
 export function PublishButton({ topic, isPrimary }: Props) {
-  if (!may("publishEvent")) return null;
+  if (!hasPermission("publishEvent")) return null;
   return (
     <Button
       kind={isPrimary ? "primary" : undefined}
       shortcut={["n", "new event"]}
-      onClick={() => open(<Publish topic={topic} />)}
+      onClick={() => openDialog(<Publish topic={topic} />)}
     >
       Publish an event
     </Button>
@@ -29,7 +29,7 @@ export function PublishButton({ topic, isPrimary }: Props) {
 
 /** A topic input that suggests existing topics. Any other name creates a new topic. */
 export function TopicField({ topic }: Props) {
-  const names = useAnswer("listTopics", {}, Infinity)
+  const names = useApiPoll("listTopics", {}, Infinity)
     .value?.topics.slice(0, 200)
     .map((each) => each.topic);
   return (
@@ -57,20 +57,20 @@ function Publish({ topic }: Props) {
   );
 }
 
-async function publish(form: Form): Promise<string> {
+async function publish(form: FormValueGetter): Promise<string> {
   const topic = form("topic");
   const id = form("id");
   const body = {
     id,
-    at: typedTime(form("at")),
+    at: parseTimeField(form("at")),
     payload: form("payload"),
     meta: parseTags(form("tags")),
   };
-  const { duplicate } = await call("publishEvent", { topic, body });
+  const { duplicate } = await callApi("publishEvent", { topic, body });
   if (duplicate)
     throw new Error(
       `The id ${id} was already used in ${topic}, so nothing was stored: choose another id`,
     );
-  go(link("event", { topic, id }));
+  navigate(pageUrl("event", { topic, id }));
   return `Published ${id}`;
 }

@@ -1,12 +1,12 @@
 /** The page that searches events across all topics. */
-import { Head } from "../../parts/layout.tsx";
-import { here, param } from "../../state/address.ts";
-import { filterLine } from "../../text/filter-line.ts";
+import { PageHeading } from "../../parts/layout.tsx";
+import { currentUrlWith, urlParam } from "../../state/address.ts";
+import { formatFilterLine } from "../../text/filter-line.ts";
 import { EventList } from "./event-list.tsx";
 
-export function Search() {
-  const id = param("id");
-  const alike = here({ id: undefined, filter: filterLine({ prefix: id }) });
+export function EventSearchPage() {
+  const id = urlParam("id");
+  const alike = currentUrlWith({ id: undefined, filter: formatFilterLine({ prefix: id }) });
   const empty =
     id === undefined ? (
       "No event is stored."
@@ -17,7 +17,7 @@ export function Search() {
     );
   return (
     <>
-      <Head title={id === undefined ? "Events of all topics" : `Events with the id ${id}`} />
+      <PageHeading title={id === undefined ? "Events of all topics" : `Events with the id ${id}`} />
       <EventList id={id} empty={empty} />
     </>
   );

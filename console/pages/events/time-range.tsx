@@ -3,53 +3,56 @@
  * as relative times such as -1h.
  */
 import { Button } from "../../parts/button.tsx";
-import { Dialog, open } from "../../parts/dialog.tsx";
-import type { Form } from "../../parts/dialog.tsx";
-import { TimeField, typedTime } from "../../parts/fields.tsx";
-import { here, param, replace } from "../../state/address.ts";
+import { Dialog, openDialog } from "../../parts/dialog.tsx";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
+import { TimeField, parseTimeField } from "../../parts/fields.tsx";
+import { currentUrlWith, urlParam, replaceUrl } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
 import { useShortcuts } from "../../state/shortcuts.ts";
-import { copy } from "../../state/take-away.ts";
-import { moment } from "../../text/times.ts";
+import { copyToClipboard } from "../../state/take-away.ts";
+import { formatShortTime } from "../../text/times.ts";
 import { parseTime } from "../../text/typed-times.ts";
 
 const HOUR_MS = 3_600_000;
 
-export function chosenSpan(): {
+export function selectedTimeRange(): {
   readonly from: number | undefined;
   readonly to: number | undefined;
 } {
   const time = now();
-  const [from, to] = ["from", "to"].map((name) => parseTime(param(name) ?? "", time));
+  const [from, to] = ["from", "to"].map((name) => parseTime(urlParam(name) ?? "", time));
   return { from, to };
 }
 
 /** Shows the selected time range. The keys [ and ] shift the range by its own length. */
 export function TimeRange({ unset = "Any time" }: { readonly unset?: string }) {
-  const { from, to } = chosenSpan();
+  const { from, to } = selectedTimeRange();
   const shift = (side: 1 | -1) => (): void => {
     if (from === undefined)
-      return replace(
-        here({
+      return replaceUrl(
+        currentUrlWith({
           from: now() + Math.min(side, 0) * HOUR_MS,
           to: now() + Math.max(side, 0) * HOUR_MS,
         }),
       );
     const end = to ?? Math.max(now(), from + 1000);
-    replace(here({ from: from + side * (end - from), to: end + side * (end - from) }));
+    replaceUrl(currentUrlWith({ from: from + side * (end - from), to: end + side * (end - from) }));
   };
   useShortcuts([
     { key: "[", label: "earlier", run: shift(-1) },
     { key: "]", label: "later", run: shift(1) },
   ]);
-  const [begin, end] = [from, to].map((time) => time && moment(time, now()));
+  const [begin, end] = [from, to].map((time) => time && formatShortTime(time, now()));
   const text =
     begin && end ? `${begin} – ${end}` : begin ? `From ${begin}` : end ? `Until ${end}` : unset;
   return (
     <span class="choice">
-      <Button onClick={() => open(<Edit />)}>{text}</Button>
+      <Button onClick={() => openDialog(<Edit />)}>{text}</Button>
       {text !== unset && (
-        <Button label={unset} onClick={() => replace(here({ from: undefined, to: undefined }))}>
+        <Button
+          label={unset}
+          onClick={() => replaceUrl(currentUrlWith({ from: undefined, to: undefined }))}
+        >
           ×
         </Button>
       )}
@@ -58,16 +61,16 @@ export function TimeRange({ unset = "Any time" }: { readonly unset?: string }) {
 }
 
 function Edit() {
-  const span = chosenSpan();
+  const span = selectedTimeRange();
   const initial = (name: "from" | "to"): string | undefined =>
-    /^\d+$/.test(param(name) ?? "") ? new Date(span[name] ?? 0).toISOString() : param(name);
-  const show = async (form: Form): Promise<string> => {
+    /^\d+$/.test(urlParam(name) ?? "") ? new Date(span[name] ?? 0).toISOString() : urlParam(name);
+  const show = async (form: FormValueGetter): Promise<string> => {
     const [from, to] = [form("from"), form("to")].map((text) => {
-      const time = text.trim() === "" ? undefined : typedTime(text, "last");
+      const time = text.trim() === "" ? undefined : parseTimeField(text, "last");
       // Relative times stay relative in the URL.
       return time === undefined || /^\s*\d+[-:]/.test(text) ? time : text.trim();
     });
-    replace(here({ from, to }));
+    replaceUrl(currentUrlWith({ from, to }));
     return "";
   };
   return (
@@ -91,6 +94,6 @@ function Edit() {
 }
 
 /** Copies a link to this page with absolute times, so that it shows the same range later. */
-export function copyLink(span = chosenSpan()): void {
-  copy(new URL(here(span), location.href).href, "Link");
+export function copyLink(span = selectedTimeRange()): void {
+  copyToClipboard(new URL(currentUrlWith(span), location.href).href, "Link");
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { concerns, headline } from "../overview/attention.ts";
-import { outlook, reason } from "./diagnosis.ts";
-import type { Case, Pace } from "./diagnosis.ts";
+import { findHealthAlerts, healthHeadline } from "../overview/attention.ts";
+import { formatCatchUpTime, explainBacklog } from "./diagnosis.ts";
+import type { DiagnosisInput, GroupRates } from "./diagnosis.ts";
 
 const now = Date.UTC(2030, 0, 1, 12);
 const member = { id: "m", protocol: "grpc", credits: 5, out: 1 };
@@ -15,20 +15,20 @@ const group = {
   limits: {},
   oldestDueAt: now - 90_000,
 };
-const pace: Pace = { fired: 5, acknowledged: 10, failed: 0, died: 0 };
+const pace: GroupRates = { fired: 5, acknowledged: 10, failed: 0, died: 0 };
 
 test("the catch-up time is the backlog divided by the net processing rate", () => {
   const paces = [pace, { ...pace, fired: 25 }, { ...pace, fired: 10 }];
   assert.deepEqual(
-    paces.map((each) => outlook(group, each, now)),
+    paces.map((each) => formatCatchUpTime(group, each, now)),
     ["2 min", "grows by 15/s", "no progress"],
   );
-  assert.equal(outlook({ ...group, oldestDueAt: now - 50 }, undefined, now), "now");
+  assert.equal(formatCatchUpTime({ ...group, oldestDueAt: now - 50 }, undefined, now), "now");
 });
 
 test("each cause of a backlog has its own explanation", () => {
   const failing = { ...pace, acknowledged: 0, failed: 1.4 };
-  const cases: readonly (readonly [Partial<Case>, RegExp])[] = [
+  const cases: readonly (readonly [Partial<DiagnosisInput>, RegExp])[] = [
     [{}, /catching up/],
     [{ isTopicPaused: true }, /paused for the whole topic/],
     [{ group: { ...group, memberCount: 0 } }, /^No worker/],
@@ -42,7 +42,7 @@ test("each cause of a backlog has its own explanation", () => {
   ];
   for (const [change, sentence] of cases) {
     assert.match(
-      reason({ group, pace, now, isTopicPaused: false, error: undefined, ...change }),
+      explainBacklog({ group, pace, now, isTopicPaused: false, error: undefined, ...change }),
       sentence,
     );
   }
@@ -57,7 +57,7 @@ test("the overview reports lag, failures and full disks, but not resolved proble
     firstAt: now - 9000,
     lastAt: now,
   };
-  const all = concerns({
+  const all = findHealthAlerts({
     now,
     disk: { freeBytes: 9, totalBytes: 100 },
     backupFailure: "Disk is full",
@@ -81,16 +81,21 @@ test("the overview reports lag, failures and full disks, but not resolved proble
     all[4]?.text,
     "g on t is 1 min 30 s behind. 599 events wait, 1 worker is connected.",
   );
-  assert.deepEqual([all, []].map(headline), ["7 things need attention", "Everything is on time"]);
+  assert.deepEqual([all, []].map(healthHeadline), [
+    "7 things need attention",
+    "Everything is on time",
+  ]);
   assert.equal(
-    headline(concerns({ now, notReady: "Disk is full", groups: [], errors: [], schedules: [] })),
+    healthHeadline(
+      findHealthAlerts({ now, notReady: "Disk is full", groups: [], errors: [], schedules: [] }),
+    ),
     "Disk is full",
   );
 });
 
 test("the overview names a topic without a group, and the group that stops a schedule", () => {
   const due = { waiting: 500, oldestDueAt: now - 5 };
-  const all = concerns({
+  const all = findHealthAlerts({
     now,
     topics: [
       { topic: "unserved", groups: 0, ...due },

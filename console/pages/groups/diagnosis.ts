@@ -1,26 +1,26 @@
 /** Estimates when a group will catch up, and explains why it has a backlog. */
 import type { Group } from "../../api/schemas.ts";
-import { about, duration, plural } from "../../text/figures.ts";
+import { formatApproximate, formatDuration, plural } from "../../text/figures.ts";
 
 /** A group counts as late when its oldest waiting event is older than this. */
 export const LATE_MS = 60_000;
 
 /** The recent rates of a group, in events per second. */
-export interface Pace {
+export interface GroupRates {
   readonly fired: number;
   readonly acknowledged: number;
   readonly failed: number;
   readonly died: number;
 }
 
-type Standing = Pick<
+type GroupStatus = Pick<
   Group,
   "paused" | "waiting" | "retrying" | "out" | "memberCount" | "members" | "limits" | "oldestDueAt"
 >;
 
-export interface Case {
-  readonly group: Standing;
-  readonly pace: Pace | undefined;
+export interface DiagnosisInput {
+  readonly group: GroupStatus;
+  readonly pace: GroupRates | undefined;
   readonly now: number;
   readonly isTopicPaused: boolean;
   /** The group's most recent error message. */
@@ -32,19 +32,19 @@ export function blocksKeys({ perKey }: Group["limits"]): boolean {
   return perKey?.ordered === true && perKey.onDead !== "continue";
 }
 
-export function outlook(
-  { waiting = 0, out = 0, oldestDueAt }: Standing,
-  pace: Pace | undefined,
+export function formatCatchUpTime(
+  { waiting = 0, out = 0, oldestDueAt }: GroupStatus,
+  pace: GroupRates | undefined,
   now: number,
 ): string {
   if (waiting + out === 0 || now - (oldestDueAt ?? now) < 3000) return "now";
   if (pace === undefined) return "…";
   const gain = pace.acknowledged + pace.died - pace.fired;
-  if (gain < 0) return `grows by ${about(-gain)}/s`;
-  return gain === 0 ? "no progress" : duration(((waiting + out) / gain) * 1000);
+  if (gain < 0) return `grows by ${formatApproximate(-gain)}/s`;
+  return gain === 0 ? "no progress" : formatDuration(((waiting + out) / gain) * 1000);
 }
 
-export function reason({ group, pace, now, isTopicPaused, error }: Case): string {
+export function explainBacklog({ group, pace, now, isTopicPaused, error }: DiagnosisInput): string {
   const {
     paused,
     waiting = 0,
@@ -62,7 +62,7 @@ export function reason({ group, pace, now, isTopicPaused, error }: Case): string
     if (error?.startsWith("Not acknowledged"))
       return "Acknowledgements arrive too late or not at all. Increase the topic's ack timeout.";
     const share = pace.acknowledged === 0 ? "Every attempt fails" : "Most attempts fail";
-    return `${share}, ${about(pace.failed)} per second.`;
+    return `${share}, ${formatApproximate(pace.failed)} per second.`;
   }
   if (now - oldestDueAt < 3000) return "The group keeps up.";
   if (waiting > 0 && retrying === waiting)

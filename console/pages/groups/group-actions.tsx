@@ -1,15 +1,15 @@
 /** The controls that pause a group, move its position or delete it. */
 import { useSignal } from "@preact/signals";
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import type { Group } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
-import { Dialog, open } from "../../parts/dialog.tsx";
-import { TimeField, typedTime } from "../../parts/fields.tsx";
-import { go, link } from "../../state/address.ts";
+import { Dialog, openDialog } from "../../parts/dialog.tsx";
+import { TimeField, parseTimeField } from "../../parts/fields.tsx";
+import { navigate, pageUrl } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
-import { act } from "../../state/notices.ts";
+import { runWithNotice } from "../../state/notices.ts";
 import { usePoll } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
+import { hasPermission } from "../../state/session.ts";
 import { plural, sum } from "../../text/figures.ts";
 import { parseTime } from "../../text/typed-times.ts";
 
@@ -21,20 +21,20 @@ export function GroupActions({ group }: Props) {
   const name = { topic: group.topic, group: group.group };
   const pause = (): Promise<void> =>
     group.paused
-      ? act(call("resumeGroup", name), `Resumed delivery to ${name.group}`)
-      : act(call("pauseGroup", name), `Paused delivery to ${name.group}`);
+      ? runWithNotice(callApi("resumeGroup", name), `Resumed delivery to ${name.group}`)
+      : runWithNotice(callApi("pauseGroup", name), `Paused delivery to ${name.group}`);
   return (
     <>
-      {may("pauseGroup") && (
+      {hasPermission("pauseGroup") && (
         <Button shortcut={["p", "pause or resume"]} onClick={pause}>
           {group.paused ? "Resume delivery" : "Pause delivery"}
         </Button>
       )}
-      {may("seekGroup") && (
-        <Button onClick={() => open(<Seek group={group} />)}>Move position…</Button>
+      {hasPermission("seekGroup") && (
+        <Button onClick={() => openDialog(<Seek group={group} />)}>Move position…</Button>
       )}
-      {may("deleteGroup") && (
-        <Button kind="danger" onClick={() => open(<Forget group={group} />)}>
+      {hasPermission("deleteGroup") && (
+        <Button kind="danger" onClick={() => openDialog(<DeleteGroupDialog group={group} />)}>
           Delete group…
         </Button>
       )}
@@ -47,7 +47,11 @@ function Seek({ group: { topic, group, waiting = 0, out = 0 } }: Props) {
   const time = parseTime(text.value, now(), "last");
   const load = async (signal: AbortSignal): Promise<number> => {
     if (time === undefined || time >= now()) return 0;
-    const { bins } = await call("getTimeline", { topic, from: time, to: now(), bins: 1 }, signal);
+    const { bins } = await callApi(
+      "getTimeline",
+      { topic, from: time, to: now(), bins: 1 },
+      signal,
+    );
     return sum(bins.map((bin) => bin.done + bin.waiting + bin.dead));
   };
   const { value: since } = usePoll(
@@ -57,8 +61,8 @@ function Seek({ group: { topic, group, waiting = 0, out = 0 } }: Props) {
   );
   const change = since === undefined ? undefined : since - waiting - out;
   const seek = async (): Promise<string> => {
-    const at = typedTime(text.value, "last");
-    await call("seekGroup", {
+    const at = parseTimeField(text.value, "last");
+    await callApi("seekGroup", {
       topic,
       group,
       body: { position: at >= now() - 1000 ? "latest" : { time: at } },
@@ -92,10 +96,10 @@ function Seek({ group: { topic, group, waiting = 0, out = 0 } }: Props) {
   );
 }
 
-function Forget({ group: { topic, group, waiting = 0, dead = 0 } }: Props) {
+function DeleteGroupDialog({ group: { topic, group, waiting = 0, dead = 0 } }: Props) {
   const forget = async (): Promise<string> => {
-    await call("deleteGroup", { topic, group });
-    go(link("groups"));
+    await callApi("deleteGroup", { topic, group });
+    navigate(pageUrl("groups"));
     return `Deleted ${group}`;
   };
   return (

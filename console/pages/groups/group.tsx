@@ -1,45 +1,52 @@
 /** The page of a single group, with its lag, a diagnosis and its workers. */
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import type { Group } from "../../api/schemas.ts";
-import { Choice } from "../../parts/button.tsx";
-import { Code, Empty, Facts, Head, Loaded, Section } from "../../parts/layout.tsx";
+import { ToggleGroup } from "../../parts/button.tsx";
+import {
+  Code,
+  EmptyState,
+  PropertyList,
+  PageHeading,
+  PollResult,
+  Section,
+} from "../../parts/layout.tsx";
 import { lazy } from "../../parts/lazy.tsx";
-import { AsTable } from "../../parts/legend.tsx";
+import { CollapsibleTable } from "../../parts/legend.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { Age, Distance, Time } from "../../parts/time.tsx";
-import { here, link, param, replace } from "../../state/address.ts";
+import { Age, RelativeTime, Time } from "../../parts/time.tsx";
+import { currentUrlWith, pageUrl, urlParam, replaceUrl } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
-import { useAnswer, usePoll } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { count, duration } from "../../text/figures.ts";
+import { useApiPoll, usePoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
+import { formatCount, formatDuration } from "../../text/figures.ts";
 import { parseDuration } from "../../text/typed-times.ts";
 import { useRates } from "../overview/figures.tsx";
-import { Changes } from "../server/changes.tsx";
+import { RecentAuditEntries } from "../server/changes.tsx";
 import { ActiveTasks } from "../server/tasks.tsx";
 import { BlockedKeys } from "./blocked-keys.tsx";
-import { blocksKeys, reason } from "./diagnosis.ts";
+import { blocksKeys, explainBacklog } from "./diagnosis.ts";
 import { GroupActions } from "./group-actions.tsx";
 import { groupColumns } from "./groups.tsx";
 import { useGroups } from "./paces.ts";
-import type { PacedGroup } from "./paces.ts";
+import type { GroupWithRates } from "./paces.ts";
 
 const Chart = lazy(async () => (await import("../../parts/chart.tsx")).Chart);
 
 interface Props {
-  readonly group: PacedGroup;
+  readonly group: GroupWithRates;
 }
 
 export function GroupPage() {
-  const [topic = "", name = ""] = [param("topic"), param("group")];
+  const [topic = "", name = ""] = [urlParam("topic"), urlParam("group")];
   const poll = useGroups(topic);
   const group = poll.value?.find((each) => each.group === name);
   return (
     <>
       <p class="crumbs">
-        <a href={link("topic", { topic })}>{topic}</a> / group
+        <a href={pageUrl("topic", { topic })}>{topic}</a> / group
       </p>
-      <Head
+      <PageHeading
         title={
           <>
             {name} {group?.paused && <span class="badge">paused</span>}
@@ -48,18 +55,18 @@ export function GroupPage() {
         name={name}
       >
         {group && <GroupActions group={group} />}
-      </Head>
-      <Loaded poll={poll}>
+      </PageHeading>
+      <PollResult poll={poll}>
         {() =>
           group ? (
             <Details group={group} />
           ) : (
-            <Empty>
-              {topic} has no such group. <a href={link("groups")}>All groups</a>
-            </Empty>
+            <EmptyState>
+              {topic} has no such group. <a href={pageUrl("groups")}>All groups</a>
+            </EmptyState>
           )
         }
-      </Loaded>
+      </PollResult>
     </>
   );
 }
@@ -79,7 +86,7 @@ function Details({ group }: Props) {
       </dl>
       <div class="columns wide-first">
         <AgeChart topic={group.topic} group={group.group} />
-        <Why group={group} />
+        <Diagnosis group={group} />
       </div>
       <div class="columns wide-first">
         <div>
@@ -87,13 +94,13 @@ function Details({ group }: Props) {
             {members.length > 0 ? (
               <Table label="Workers" columns={memberColumns} rows={members} />
             ) : (
-              <Empty>No workers are connected.</Empty>
+              <EmptyState>No workers are connected.</EmptyState>
             )}
           </Section>
-          {blocksKeys(group.limits) && may("listBlockedKeys") && (
+          {blocksKeys(group.limits) && hasPermission("listBlockedKeys") && (
             <BlockedKeys topic={group.topic} group={group.group} />
           )}
-          <Changes topic={group.topic} group={group.group} />
+          <RecentAuditEntries topic={group.topic} group={group.group} />
         </div>
         <Section title="By partition">
           <Partitions group={group} />
@@ -104,7 +111,7 @@ function Details({ group }: Props) {
 }
 
 function AgeChart({ topic, group }: Pick<Group, "topic" | "group">) {
-  const span = param("last") ?? "1h";
+  const span = urlParam("last") ?? "1h";
   const poll = useRates({ topic, group }, parseDuration(span));
   const options = [
     ["1h", "Hour"],
@@ -116,19 +123,19 @@ function AgeChart({ topic, group }: Pick<Group, "topic" | "group">) {
     <Section
       title={title}
       aside={
-        <Choice<string>
+        <ToggleGroup<string>
           label="Period"
           options={options}
           value={span}
-          onChange={(last) => replace(here({ last }))}
+          onChange={(last) => replaceUrl(currentUrlWith({ last }))}
         />
       }
     >
-      <Loaded poll={poll}>
+      <PollResult poll={poll}>
         {({ from, stepMs, age }) => {
           const times = age.map((_, bin) => from + (bin + 1) * stepMs);
           const format = (seconds: number): string =>
-            seconds === 0 ? "0" : duration(seconds * 1000);
+            seconds === 0 ? "0" : formatDuration(seconds * 1000);
           const columns: readonly Column<number>[] = [
             { title: "Time", cell: (bin) => <Time at={times[bin]} /> },
             { title: "Age", kind: "number", cell: (bin) => format(age[bin] ?? 0) },
@@ -141,29 +148,29 @@ function AgeChart({ topic, group }: Pick<Group, "topic" | "group">) {
                 height={180}
                 isDuration
               />
-              <AsTable>
+              <CollapsibleTable>
                 {() => (
                   <Table label={title} columns={columns} rows={[...age.keys()].toReversed()} />
                 )}
-              </AsTable>
+              </CollapsibleTable>
             </>
           );
         }}
-      </Loaded>
+      </PollResult>
     </Section>
   );
 }
 
-function Why({ group }: Props) {
+function Diagnosis({ group }: Props) {
   const { topic, pace, isTopicPaused, limits } = group;
   const error = useLastError(group);
-  const webhook = useAnswer("listWebhooks", {}, 10_000).value?.webhooks.find(
+  const webhook = useApiPoll("listWebhooks", {}, 10_000).value?.webhooks.find(
     (each) => each.topic === topic && each.group === group.group,
   );
   const rate = (of: typeof limits.rate): string | undefined =>
-    of && `${count(of.events)} in ${duration(of.perMs)}`;
+    of && `${formatCount(of.events)} in ${formatDuration(of.perMs)}`;
   const told = (of: Pick<typeof limits, "concurrency" | "rate">): string =>
-    [of.concurrency && `${count(of.concurrency)} at a time`, rate(of.rate)]
+    [of.concurrency && `${formatCount(of.concurrency)} at a time`, rate(of.rate)]
       .filter(Boolean)
       .join(", ");
   const onDead = blocksKeys(limits) ? "a dead letter blocks its key" : "dead letters are skipped";
@@ -172,14 +179,14 @@ function Why({ group }: Props) {
       <p class="state">
         {webhook !== undefined && webhook.status !== "running"
           ? `Its webhook is ${webhook.status}.`
-          : reason({ group, pace, now: now(), isTopicPaused, error })}
+          : explainBacklog({ group, pace, now: now(), isTopicPaused, error })}
       </p>
       {error !== undefined && !!pace?.failed && <Code kind="error">{error}</Code>}
-      <Facts
+      <PropertyList
         facts={[
-          ["Last ack", <Distance at={group.lastAckAt} />],
-          ["Running", count(group.out ?? 0)],
-          ["To be retried", count(group.retrying ?? 0)],
+          ["Last ack", <RelativeTime at={group.lastAckAt} />],
+          ["Running", formatCount(group.out ?? 0)],
+          ["To be retried", formatCount(group.retrying ?? 0)],
           ["Limits", told(limits)],
           [`For each ${limits.perKey?.tag}`, limits.perKey && told(limits.perKey)],
           ["Order", limits.perKey?.ordered && `strict for each ${limits.perKey.tag}; ${onDead}`],
@@ -192,19 +199,19 @@ function Why({ group }: Props) {
 }
 
 /** Returns the last error of an event that awaits a retry or, failing that, of a dead letter. */
-function useLastError({ topic, group, retrying, dead, pace }: PacedGroup): string | undefined {
+function useLastError({ topic, group, retrying, dead, pace }: GroupWithRates): string | undefined {
   const load = async (signal: AbortSignal): Promise<{ readonly error: string | undefined }> => {
     const one = { topic, group, limit: 1, payloadBytesMax: 0 };
     const [event] = retrying
-      ? (await call("searchEvents", { ...one, state: "retrying" }, signal)).items
+      ? (await callApi("searchEvents", { ...one, state: "retrying" }, signal)).items
       : [];
     if (event === undefined)
       return {
         error: dead
-          ? (await call("searchDeadLetters", one, signal)).items[0]?.lastError
+          ? (await callApi("searchDeadLetters", one, signal)).items[0]?.lastError
           : undefined,
       };
-    const life = await call("getEvent", { topic, id: event.id, history: true }, signal);
+    const life = await callApi("getEvent", { topic, id: event.id, history: true }, signal);
     return {
       error:
         "groups" in life ? life.groups.find((each) => each.group === group)?.lastError : undefined,
@@ -212,7 +219,7 @@ function useLastError({ topic, group, retrying, dead, pace }: PacedGroup): strin
   };
   return usePoll(
     ["last error", topic, group],
-    pace?.failed && may("searchEvents") ? load : undefined,
+    pace?.failed && hasPermission("searchEvents") ? load : undefined,
     10_000,
   ).value?.error;
 }
@@ -223,15 +230,15 @@ const memberColumns: readonly Column<NonNullable<Group["members"]>[number]>[] = 
   {
     title: "In flight",
     kind: "number",
-    cell: ({ out, credits }) => `${count(out)} of ${count(out + credits)}`,
+    cell: ({ out, credits }) => `${formatCount(out)} of ${formatCount(out + credits)}`,
   },
-  { title: "Last ack", kind: "number", cell: ({ lastAckAt }) => <Distance at={lastAckAt} /> },
+  { title: "Last ack", kind: "number", cell: ({ lastAckAt }) => <RelativeTime at={lastAckAt} /> },
 ];
 
 function Partitions({ group: { lag, oldestDueAts } }: Props) {
   const columns: readonly Column<string>[] = [
     { title: "Partition", cell: (partition) => partition },
-    { title: "Unfinished", kind: "number", cell: (partition) => count(lag[partition] ?? 0) },
+    { title: "Unfinished", kind: "number", cell: (partition) => formatCount(lag[partition] ?? 0) },
     {
       title: "Oldest",
       kind: "number",

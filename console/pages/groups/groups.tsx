@@ -1,65 +1,67 @@
 /** The list of consumer groups, with the lag and the estimated catch-up time of each. */
 import { serverUrl } from "../../api/request.ts";
-import { Filter, isFound } from "../../parts/fields.tsx";
-import { Code, Empty, Head, Loaded } from "../../parts/layout.tsx";
+import { FilterInput, matchesFilterText } from "../../parts/fields.tsx";
+import { Code, EmptyState, PageHeading, PollResult } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { Age, None } from "../../parts/time.tsx";
-import { link, param } from "../../state/address.ts";
+import { Age, NoValue } from "../../parts/time.tsx";
+import { pageUrl, urlParam } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
-import { about, count, plural } from "../../text/figures.ts";
-import { shellWord } from "../../text/quoting.ts";
-import { LATE_MS, outlook } from "./diagnosis.ts";
-import { keyOf, useGroups } from "./paces.ts";
-import type { PacedGroup } from "./paces.ts";
+import { formatApproximate, formatCount, plural } from "../../text/figures.ts";
+import { quoteShellArg } from "../../text/quoting.ts";
+import { LATE_MS, formatCatchUpTime } from "./diagnosis.ts";
+import { groupKeyOf, useGroups } from "./paces.ts";
+import type { GroupWithRates } from "./paces.ts";
 
 const PARTITIONS_DRAWN = 16;
 
-function isLate({ oldestDueAt = Infinity }: PacedGroup): boolean {
+function isLate({ oldestDueAt = Infinity }: GroupWithRates): boolean {
   return now() - oldestDueAt > LATE_MS;
 }
 
-export const groupColumns: readonly Column<PacedGroup>[] = [
-  { title: "Waiting", kind: "number", cell: ({ waiting = 0 }) => count(waiting) },
+export const groupColumns: readonly Column<GroupWithRates>[] = [
+  { title: "Waiting", kind: "number", cell: ({ waiting = 0 }) => formatCount(waiting) },
   { title: "Oldest", kind: "number", cell: ({ oldestDueAt }) => <Age at={oldestDueAt} /> },
   {
     title: "Incoming",
     kind: "number",
-    cell: ({ pace }) => (pace ? `${about(pace.fired)}/s` : "…"),
+    cell: ({ pace }) => (pace ? `${formatApproximate(pace.fired)}/s` : "…"),
   },
   {
     title: "Done",
     kind: "number",
-    cell: ({ pace }) => (pace ? `${about(pace.acknowledged)}/s` : "…"),
+    cell: ({ pace }) => (pace ? `${formatApproximate(pace.acknowledged)}/s` : "…"),
   },
   {
     title: "Catch-up time",
     kind: "number",
     cell: (group) => (
-      <span class={isLate(group) ? "bad" : "dim"}>{outlook(group, group.pace, now())}</span>
+      <span class={isLate(group) ? "bad" : "dim"}>
+        {formatCatchUpTime(group, group.pace, now())}
+      </span>
     ),
   },
-  { title: "Workers", kind: "number", cell: ({ memberCount = 0 }) => count(memberCount) },
+  { title: "Workers", kind: "number", cell: ({ memberCount = 0 }) => formatCount(memberCount) },
   {
     title: "Dead",
     kind: "number",
     cell: ({ topic, group, dead = 0 }) =>
       dead === 0 ? (
-        <None />
+        <NoValue />
       ) : (
-        <a class="bad" href={link("dead-letters", { topic, group })}>
-          {count(dead)}
+        <a class="bad" href={pageUrl("dead-letters", { topic, group })}>
+          {formatCount(dead)}
         </a>
       ),
   },
 ];
 
-const columns: readonly Column<PacedGroup>[] = [
+const columns: readonly Column<GroupWithRates>[] = [
   {
     title: "Group",
     cell: ({ topic, group, paused }) => (
       <>
-        <a class="name" href={link("group", { topic, group })}>
+        <a class="name" href={pageUrl("group", { topic, group })}>
           {group}
         </a>{" "}
         {paused && <span class="badge">paused</span>}
@@ -85,8 +87,8 @@ export function Groups() {
       : `${plural(late, "group is", "groups are")} behind`;
   return (
     <>
-      <Head title={title} name="Groups" />
-      <Filter label="Find a group" name="name" />
+      <PageHeading title={title} name="Groups" />
+      <FilterInput label="Find a group" name="name" />
       <GroupTable topic={undefined} />
     </>
   );
@@ -94,19 +96,19 @@ export function Groups() {
 
 export function GroupTable({ topic }: { readonly topic: string | undefined }) {
   return (
-    <Loaded poll={useGroups(topic)}>
+    <PollResult poll={useGroups(topic)}>
       {(groups) => {
         if (groups.length === 0) return <FirstWorker topic={topic ?? "mail"} />;
         const rows = groups
-          .filter((each) => isFound(param("name"), each.group, each.topic))
+          .filter((each) => matchesFilterText(urlParam("name"), each.group, each.topic))
           .sort((a, b) => Number(isLate(b)) - Number(isLate(a)));
         return rows.length === 0 ? (
-          <Empty>No group name matches.</Empty>
+          <EmptyState>No group name matches.</EmptyState>
         ) : (
-          <Table label="Groups" columns={columns} rows={rows} keyOf={keyOf} />
+          <Table label="Groups" columns={columns} rows={rows} keyOf={groupKeyOf} />
         );
       }}
-    </Loaded>
+    </PollResult>
   );
 }
 
@@ -145,10 +147,10 @@ function FirstWorker({ topic }: { readonly topic: string }) {
   ];
   const { href } = serverUrl(`/api/v1/topics/${encodeURIComponent(topic)}/subscribe?group=workers`);
   return (
-    <Empty>
+    <EmptyState>
       <p>A group is created when its first worker subscribes, in TypeScript or over HTTP:</p>
       <Code>{program.join("\n")}</Code>
-      <Code>{`curl -N ${shellWord(href)}`}</Code>
-    </Empty>
+      <Code>{`curl -N ${quoteShellArg(href)}`}</Code>
+    </EmptyState>
   );
 }

@@ -1,17 +1,17 @@
 /** How the console reads and changes each type of key that has elements. */
-import { command } from "../../api/command.ts";
+import { runRedisCommand } from "../../api/command.ts";
 import type { Page } from "../../state/paging.ts";
-import { escaped } from "../../text/bytes.ts";
+import { escapeBytes } from "../../text/bytes.ts";
 import type { Bytes } from "../../text/bytes.ts";
-import type { Pair, Pairs } from "./pairs.tsx";
+import type { NameValuePair, PairTableConfig } from "./pairs.tsx";
 
 const PAGE = 100;
 
 export interface CollectionType {
   readonly nouns: readonly [one: string, many: string];
   readonly title: string;
-  readonly pairs: (key: Bytes) => Pairs;
-  readonly load: (key: Bytes, after: string, signal: AbortSignal) => Promise<Page<Pair>>;
+  readonly pairs: (key: Bytes) => PairTableConfig;
+  readonly load: (key: Bytes, after: string, signal: AbortSignal) => Promise<Page<NameValuePair>>;
 }
 
 /** The handlers for each Redis collection type. The cursor of the first page is "0". */
@@ -40,7 +40,10 @@ export const collectionTypes: Readonly<Record<string, CollectionType>> = {
     nouns: ["member", "members"],
     title: "Members",
     pairs: (key) => ({ noun: "Member", valueTitle: "Score", remove: ["ZREM", key] }),
-    load: ranked<Pair>(["ZRANGE", "WITHSCORES"], ([member, score]) => [member, String(score)]),
+    load: ranked<NameValuePair>(["ZRANGE", "WITHSCORES"], ([member, score]) => [
+      member,
+      String(score),
+    ]),
   },
   stream: {
     nouns: ["entry", "entries"],
@@ -48,40 +51,49 @@ export const collectionTypes: Readonly<Record<string, CollectionType>> = {
     pairs: (key) => ({ noun: "Entry", valueTitle: "Fields", remove: ["XDEL", key] }),
     async load(key, after, signal) {
       const words = ["XRANGE", key, `(${after}`, "+", "COUNT", PAGE];
-      const entries = await command<[string, Bytes[]][]>(words, signal);
-      const items = entries.map(([id, fields]): Pair => [id, fieldsText(fields)]);
+      const entries = await runRedisCommand<[string, Bytes[]][]>(words, signal);
+      const items = entries.map(([id, fields]): NameValuePair => [id, fieldsText(fields)]);
       return { items, next: entries[PAGE - 1]?.[0] };
     },
   },
 };
 
-function scanned(name: string, itemsOf: (flat: Bytes[]) => Pair[]): CollectionType["load"] {
+function scanned(
+  name: string,
+  itemsOf: (flat: Bytes[]) => NameValuePair[],
+): CollectionType["load"] {
   return async (key, after, signal) => {
     const words = [name, key, after, "COUNT", PAGE];
-    const [cursor, flat] = await command<[string, Bytes[]]>(words, signal);
+    const [cursor, flat] = await runRedisCommand<[string, Bytes[]]>(words, signal);
     return { items: itemsOf(flat), next: cursor === "0" ? undefined : cursor };
   };
 }
 
 function ranked<Item>(
   [name, ...options]: readonly [string, ...string[]],
-  pairOf: (item: Item, rank: number) => Pair,
+  pairOf: (item: Item, rank: number) => NameValuePair,
 ): CollectionType["load"] {
   return async (key, after, signal) => {
     const start = Number(after);
-    const found = await command<Item[]>([name, key, start, start + PAGE - 1, ...options], signal);
+    const found = await runRedisCommand<Item[]>(
+      [name, key, start, start + PAGE - 1, ...options],
+      signal,
+    );
     const items = found.map((item, at) => pairOf(item, start + at));
     return { items, next: found.length < PAGE ? undefined : String(start + PAGE) };
   };
 }
 
-function pairsOf(flat: readonly Bytes[]): Pair[] {
-  return flat.flatMap((name, at): Pair[] => (at % 2 === 0 ? [[name, flat[at + 1] ?? ""]] : []));
+function pairsOf(flat: readonly Bytes[]): NameValuePair[] {
+  return flat.flatMap((name, at): NameValuePair[] =>
+    at % 2 === 0 ? [[name, flat[at + 1] ?? ""]] : [],
+  );
 }
 
 /** Formats the fields of a stream entry like a JSON object, except that names may repeat. */
 function fieldsText(fields: readonly Bytes[]): string {
-  const quoted = (each: Bytes) => JSON.stringify(typeof each === "string" ? each : escaped(each));
+  const quoted = (each: Bytes) =>
+    JSON.stringify(typeof each === "string" ? each : escapeBytes(each));
   return `{${pairsOf(fields)
     .map((pair) => pair.map(quoted).join(": "))
     .join(", ")}}`;

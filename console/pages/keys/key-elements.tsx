@@ -1,13 +1,13 @@
 /** Lists the elements of a hash, list, set, sorted set or stream in a paged table. */
 import { Button } from "../../parts/button.tsx";
-import { open } from "../../parts/dialog.tsx";
+import { openDialog } from "../../parts/dialog.tsx";
 import { Section } from "../../parts/layout.tsx";
 import { PagedTable } from "../../parts/paged-table.tsx";
 import { usePages } from "../../state/paging.ts";
-import { escaped } from "../../text/bytes.ts";
+import { escapeBytes } from "../../text/bytes.ts";
 import type { Bytes } from "../../text/bytes.ts";
 import type { CollectionType } from "./collection-types.ts";
-import { EditPair, maySend, pairColumns } from "./pairs.tsx";
+import { EditPair, maySendCommand, pairColumns } from "./pairs.tsx";
 
 export function KeyElements({ of, type }: { readonly of: Bytes; readonly type: CollectionType }) {
   const { title, nouns, load } = type;
@@ -17,8 +17,8 @@ export function KeyElements({ of, type }: { readonly of: Bytes; readonly type: C
     <Section
       title={title}
       aside={
-        maySend(pairs.set) && (
-          <Button onClick={() => open(<EditPair pairs={pairs} />)}>Set a {nouns[0]}</Button>
+        maySendCommand(pairs.set) && (
+          <Button onClick={() => openDialog(<EditPair pairs={pairs} />)}>Set a {nouns[0]}</Button>
         )
       }
     >
@@ -26,7 +26,7 @@ export function KeyElements({ of, type }: { readonly of: Bytes; readonly type: C
         label={title}
         pages={pages}
         columns={pairColumns(pairs)}
-        keyOf={([name]) => escaped(name)}
+        keyOf={([name]) => escapeBytes(name)}
         empty={`The key has no ${nouns[1]}.`}
       />
     </Section>

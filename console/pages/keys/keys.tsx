@@ -1,20 +1,20 @@
 /** The key browser, which lists the keys under a prefix like a directory. */
-import { call } from "../../api/call.ts";
-import type { Answer } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
+import type { ApiResponse } from "../../api/call.ts";
 import { taskPermission } from "../../api/tasks.ts";
 import { Button } from "../../parts/button.tsx";
-import { open } from "../../parts/dialog.tsx";
-import { Filter } from "../../parts/fields.tsx";
-import { Head } from "../../parts/layout.tsx";
+import { openDialog } from "../../parts/dialog.tsx";
+import { FilterInput } from "../../parts/fields.tsx";
+import { PageHeading } from "../../parts/layout.tsx";
 import { PagedTable } from "../../parts/paged-table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { Distance } from "../../parts/time.tsx";
-import { here, link, param } from "../../state/address.ts";
+import { RelativeTime } from "../../parts/time.tsx";
+import { currentUrlWith, pageUrl, urlParam } from "../../state/address.ts";
 import { usePages } from "../../state/paging.ts";
-import { useAnswer } from "../../state/poll.ts";
-import { may, mayRun } from "../../state/session.ts";
-import { escaped } from "../../text/bytes.ts";
-import { plural, size } from "../../text/figures.ts";
+import { useApiPoll } from "../../state/poll.ts";
+import { hasPermission, mayRunCommand } from "../../state/session.ts";
+import { escapeBytes } from "../../text/bytes.ts";
+import { plural, formatBytes } from "../../text/figures.ts";
 import { TaskDialog } from "../server/task-dialog.tsx";
 import { ActiveTasks } from "../server/tasks.tsx";
 import { collectionTypes } from "./collection-types.ts";
@@ -22,7 +22,7 @@ import { KeyDetails, SetKey } from "./key-details.tsx";
 
 const SEPARATOR = ":";
 
-type Item = Answer<"listKeys">["items"][number];
+type Item = ApiResponse<"listKeys">["items"][number];
 /** A table row: either a key, which has an `item`, or a common prefix, which does not. */
 interface Row {
   readonly name: string;
@@ -35,11 +35,11 @@ const columns: readonly Column<Row>[] = [
     kind: "wide",
     cell: ({ name, item }) =>
       item ? (
-        <a class="mono plain" href={here({ key: name })}>
+        <a class="mono plain" href={currentUrlWith({ key: name })}>
           {name || "(empty)"}
         </a>
       ) : (
-        <a class="mono" href={link("keys", { prefix: name })}>
+        <a class="mono" href={pageUrl("keys", { prefix: name })}>
           {name}…
         </a>
       ),
@@ -50,27 +50,27 @@ const columns: readonly Column<Row>[] = [
     kind: "number",
     cell: ({ item }) => {
       const nouns = item && collectionTypes[item.type]?.nouns;
-      return item && (nouns ? plural(item.size, ...nouns) : size(item.size));
+      return item && (nouns ? plural(item.size, ...nouns) : formatBytes(item.size));
     },
   },
   {
     title: "Expires",
     kind: "number",
-    cell: ({ item }) => item && <Distance at={item.expiresAt} />,
+    cell: ({ item }) => item && <RelativeTime at={item.expiresAt} />,
   },
 ];
 
 export function Keys() {
-  const prefix = param("prefix") ?? "";
+  const prefix = urlParam("prefix") ?? "";
   const pages = usePages<Row>(["keys", prefix], async (after, signal) => {
-    const { levels, items, next } = await call(
+    const { levels, items, next } = await callApi(
       "listKeys",
       { prefix, separator: SEPARATOR, after, limit: 100 },
       signal,
     );
     const keys = items.map((item) => ({
       item,
-      name: escaped(item.key ?? { base64: item.keyBase64 ?? "" }),
+      name: escapeBytes(item.key ?? { base64: item.keyBase64 ?? "" }),
     }));
     return {
       items: [...levels.map((name) => ({ name })), ...keys].sort((a, b) =>
@@ -81,7 +81,7 @@ export function Keys() {
   });
   // If the typed prefix is itself a key, open that key automatically.
   const key =
-    param("key") ??
+    urlParam("key") ??
     pages.state.value.items.find(({ item }) => prefix !== "" && item?.key === prefix)?.name;
   const remove = (
     <TaskDialog
@@ -94,25 +94,25 @@ export function Keys() {
   );
   return (
     <>
-      <Head title="Keys">
-        {prefix !== "" && may(taskPermission("delete-keys")) && (
-          <Button kind="danger" onClick={() => open(remove)}>
+      <PageHeading title="Keys">
+        {prefix !== "" && hasPermission(taskPermission("delete-keys")) && (
+          <Button kind="danger" onClick={() => openDialog(remove)}>
             Delete by prefix…
           </Button>
         )}
-        {mayRun("set") && (
+        {mayRunCommand("set") && (
           <Button
             shortcut={["n", "new key"]}
-            onClick={() => open(<SetKey prefix={escaped(prefix)} />)}
+            onClick={() => openDialog(<SetKey prefix={escapeBytes(prefix)} />)}
           >
             New key
           </Button>
         )}
-      </Head>
+      </PageHeading>
       <ActiveTasks actions={["delete-keys"]} />
       <div class="columns">
         <div>
-          <Filter label="Keys that begin with" name="prefix" resets={{ key: undefined }} />
+          <FilterInput label="Keys that begin with" name="prefix" resets={{ key: undefined }} />
           <Levels prefix={prefix} />
           <PagedTable
             label="Keys"
@@ -134,12 +134,12 @@ function Levels({ prefix }: { readonly prefix: string }) {
   const parts = prefix.split(SEPARATOR).slice(0, -1);
   return (
     <p class="crumbs">
-      <a href={link("keys")}>All</a>
+      <a href={pageUrl("keys")}>All</a>
       {parts.map((part, at) => (
         <>
           {" "}
           /{" "}
-          <a href={link("keys", { prefix: parts.slice(0, at + 1).join(SEPARATOR) + SEPARATOR })}>
+          <a href={pageUrl("keys", { prefix: parts.slice(0, at + 1).join(SEPARATOR) + SEPARATOR })}>
             {part}
             {SEPARATOR}
           </a>
@@ -150,7 +150,7 @@ function Levels({ prefix }: { readonly prefix: string }) {
 }
 
 function Neighbours({ prefix }: { readonly prefix: string }) {
-  const { before, behind } = useAnswer("listKeys", { prefix, limit: 1 }, Infinity).value ?? {};
+  const { before, behind } = useApiPoll("listKeys", { prefix, limit: 1 }, Infinity).value ?? {};
   if (prefix === "") return <>There is no key in this namespace. Any Redis client can set one.</>;
   const near = [before, behind].filter((name) => name !== undefined);
   return (
@@ -158,7 +158,7 @@ function Neighbours({ prefix }: { readonly prefix: string }) {
       No key begins with <code>{prefix}</code>. {near.length > 0 && "Nearest keys: "}
       <span class="tags">
         {near.map((name) => (
-          <a class="mono" href={link("keys", { prefix: name })}>
+          <a class="mono" href={pageUrl("keys", { prefix: name })}>
             {name}
           </a>
         ))}

@@ -1,7 +1,7 @@
 /** The form field for a value. Values that a text area would alter are edited in escaped form. */
-import type { Form } from "../../parts/dialog.tsx";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/fields.tsx";
-import { escaped, unescaped } from "../../text/bytes.ts";
+import { escapeBytes, unescapeBytes } from "../../text/bytes.ts";
 import type { Bytes } from "../../text/bytes.ts";
 
 export function valueField(old: Bytes = "") {
@@ -9,9 +9,9 @@ export function valueField(old: Bytes = "") {
   const hint = plain === undefined ? String.raw`\xNN is a byte, \\ a backslash` : undefined;
   return {
     field: (
-      <Field label="Value" name="value" rows={8} initial={plain ?? escaped(old)} hint={hint} />
+      <Field label="Value" name="value" rows={8} initial={plain ?? escapeBytes(old)} hint={hint} />
     ),
-    valueOf: (form: Form): Bytes =>
-      plain === undefined ? unescaped(form("value")) : form("value"),
+    valueOf: (form: FormValueGetter): Bytes =>
+      plain === undefined ? unescapeBytes(form("value")) : form("value"),
   };
 }

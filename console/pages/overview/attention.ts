@@ -1,12 +1,12 @@
 /** The rules that detect problems for the overview page, which lists the most serious first. */
 import type { DeadLetterError, Group, StoredSchedule, Topic, Webhook } from "../../api/schemas.ts";
-import { count, duration, plural, size, sum } from "../../text/figures.ts";
-import { moment } from "../../text/times.ts";
+import { formatCount, formatDuration, plural, formatBytes, sum } from "../../text/figures.ts";
+import { formatShortTime } from "../../text/times.ts";
 import { LATE_MS } from "../groups/diagnosis.ts";
 
 const HOUR_MS = 3_600_000;
 
-export interface Signs {
+export interface HealthInputs {
   readonly now: number;
   /** The reason why the server's readiness check fails. */
   readonly notReady?: string | undefined;
@@ -26,7 +26,7 @@ export interface Signs {
   })[];
 }
 
-export interface Concern {
+export interface HealthAlert {
   readonly kind:
     | "Not ready"
     | "Disk"
@@ -46,14 +46,14 @@ export interface Concern {
   readonly params?: Readonly<Record<string, string>>;
 }
 
-export function concerns(signs: Signs): Concern[] {
+export function findHealthAlerts(signs: HealthInputs): HealthAlert[] {
   const { notReady, disk, backupFailure, nodes = [], webhooks = [] } = signs;
-  const ofServer: Concern[] = [];
+  const ofServer: HealthAlert[] = [];
   if (notReady !== undefined) ofServer.push({ kind: "Not ready", text: notReady, page: "nodes" });
   if (disk !== undefined && disk.freeBytes < disk.totalBytes / 10) {
     ofServer.push({
       kind: "Disk",
-      text: `${size(disk.freeBytes)} of ${size(disk.totalBytes)} are free.`,
+      text: `${formatBytes(disk.freeBytes)} of ${formatBytes(disk.totalBytes)} are free.`,
       page: "nodes",
     });
   }
@@ -72,7 +72,7 @@ export function concerns(signs: Signs): Concern[] {
   return [...ofServer, ...ofEvents];
 }
 
-export function headline(all: readonly Concern[]): string {
+export function healthHeadline(all: readonly HealthAlert[]): string {
   if (all[0]?.kind === "Not ready") return all[0].text;
   if (all.length < 2)
     return all.length === 0 ? "Everything is on time" : "One thing needs attention";
@@ -80,7 +80,7 @@ export function headline(all: readonly Concern[]): string {
 }
 
 /** Reports topics that have due events but no group, which the rule for late groups would miss. */
-function unserved({ topics = [] }: Signs): Concern[] {
+function unserved({ topics = [] }: HealthInputs): HealthAlert[] {
   return topics.flatMap(({ topic, groups, waiting = 0, oldestDueAt }) => {
     if (groups !== 0 || oldestDueAt === undefined) return [];
     const events = plural(waiting, "due event waits", "due events wait");
@@ -89,7 +89,7 @@ function unserved({ topics = [] }: Signs): Concern[] {
   });
 }
 
-function late({ groups, now }: Signs): Concern[] {
+function late({ groups, now }: HealthInputs): HealthAlert[] {
   const aged = groups.map((group) => ({ ...group, ageMs: now - (group.oldestDueAt ?? now) }));
   return aged
     .filter(({ ageMs }) => ageMs > LATE_MS)
@@ -99,19 +99,19 @@ function late({ groups, now }: Signs): Concern[] {
       const workers =
         memberCount === 0 ? "no worker is" : plural(memberCount, "worker is", "workers are");
       const state = `${plural(waiting, "event waits", "events wait")}, ${workers} connected`;
-      const text = `${group} on ${topic} is ${duration(ageMs)} behind. ${state}.`;
+      const text = `${group} on ${topic} is ${formatDuration(ageMs)} behind. ${state}.`;
       return { kind: paused ? "Paused" : "Late", text, page: "group", params: { topic, group } };
     });
 }
 
-function failing({ errors, now }: Signs): Concern[] {
+function failing({ errors, now }: HealthInputs): HealthAlert[] {
   const recent = errors
     .filter(({ lastAt }) => now - lastAt < HOUR_MS)
     .sort((a, b) => b.count - a.count);
   return [...new Set(recent.map(({ topic }) => topic))].map((topic) => {
     const own = recent.filter((each) => each.topic === topic);
-    const since = moment(Math.min(...own.map(({ firstAt }) => firstAt)), now);
-    const share = own.length === 1 ? ":" : `. ${count(own[0]?.count ?? 0)} of them:`;
+    const since = formatShortTime(Math.min(...own.map(({ firstAt }) => firstAt)), now);
+    const share = own.length === 1 ? ":" : `. ${formatCount(own[0]?.count ?? 0)} of them:`;
     const letters = plural(sum(own.map((each) => each.count)), "dead letter");
     const text = `${letters} on ${topic} since ${since}${share}`;
     return {
@@ -131,24 +131,27 @@ const troubles: Readonly<Record<string, string>> = {
   skipped: "had an unfinished run and skipped",
 };
 
-function lateSchedules({ schedules, groups, now }: Signs): Concern[] {
+function lateSchedules({ schedules, groups, now }: HealthInputs): HealthAlert[] {
   const stopped = groups.filter(({ paused, waiting = 0, out = 0, memberCount = 0 }) => {
     return waiting > 0 && (paused || memberCount + out === 0);
   });
-  return schedules.flatMap(({ topic, name, paused, lastRun }): Concern[] => {
+  return schedules.flatMap(({ topic, name, paused, lastRun }): HealthAlert[] => {
     const isSkipping = paused !== true && lastRun?.outcome === "skipped";
     const blocking = isSkipping ? stopped.filter((each) => each.topic === topic) : [];
     if (blocking.length > 0) return blocking.map((group) => blockedSchedule(name, group));
     const what = troubles[lastRun?.outcome ?? ""];
     if (lastRun === undefined || what === undefined || now - lastRun.at > 24 * HOUR_MS) return [];
-    const text = `${name} on ${topic} ${what} its run at ${moment(lastRun.at, now)}.`;
+    const text = `${name} on ${topic} ${what} its run at ${formatShortTime(lastRun.at, now)}.`;
     return [
       { kind: "Schedule", text, page: "schedules", params: { search: name, of: topic, name } },
     ];
   });
 }
 
-function blockedSchedule(name: string, { topic, group, paused }: Signs["groups"][number]): Concern {
+function blockedSchedule(
+  name: string,
+  { topic, group, paused }: HealthInputs["groups"][number],
+): HealthAlert {
   const why = paused
     ? "is paused. Resume it."
     : "has no worker. Start one, or delete the group if it is no longer used.";

@@ -1,21 +1,21 @@
 /** The eight key metrics on the overview page, each with a sparkline of the last hour. */
-import { call } from "../../api/call.ts";
-import type { Answer } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
+import type { ApiResponse } from "../../api/call.ts";
 import type { Topic } from "../../api/schemas.ts";
-import { AsTable } from "../../parts/legend.tsx";
+import { CollapsibleTable } from "../../parts/legend.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { now } from "../../state/clock.ts";
 import { usePoll } from "../../state/poll.ts";
 import type { Poll } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { about, count, duration, sum } from "../../text/figures.ts";
+import { hasPermission } from "../../state/session.ts";
+import { formatApproximate, formatCount, formatDuration, sum } from "../../text/figures.ts";
 import { LATE_MS } from "../groups/diagnosis.ts";
 
-export type Rates = Answer<"getRates">;
+export type Rates = ApiResponse<"getRates">;
 
-interface Figure {
+interface Metric {
   readonly name: string;
   readonly value: number;
   readonly history: readonly number[];
@@ -28,31 +28,31 @@ export function useRates(
   spanMs = 3_600_000,
 ): Poll<Rates> {
   const load = (signal: AbortSignal): Promise<Rates> =>
-    call("getRates", { ...of, from: now() - spanMs, bins: 120 }, signal);
-  return usePoll(["rates", of, spanMs], may("getRates") ? load : undefined, 15_000);
+    callApi("getRates", { ...of, from: now() - spanMs, bins: 120 }, signal);
+  return usePoll(["rates", of, spanMs], hasPermission("getRates") ? load : undefined, 15_000);
 }
 
-export function Figures({
+export function OverviewMetrics({
   topics,
   rates,
 }: {
   readonly topics: readonly Topic[];
   readonly rates: Rates | undefined;
 }) {
-  const rate = (name: string, history: readonly number[] = []): Figure => {
+  const rate = (name: string, history: readonly number[] = []): Metric => {
     return {
       name,
       history,
       value: history.at(-1) ?? 0,
-      format: (value) => (rates ? `${about(value)} /s` : "…"),
+      format: (value) => (rates ? `${formatApproximate(value)} /s` : "…"),
     };
   };
-  const level = (name: string, field: "waiting" | "pending" | "dead"): Figure => {
+  const level = (name: string, field: "waiting" | "pending" | "dead"): Metric => {
     return {
       name,
       history: rates?.[field] ?? [],
       value: sum(topics.map((each) => each[field])),
-      format: count,
+      format: formatCount,
     };
   };
   // Topics without groups are ignored, since no consumer is behind on them.
@@ -61,7 +61,7 @@ export function Figures({
       groups ? Math.max(most, now() - oldestDueAt) : most,
     0,
   );
-  const figures: readonly Figure[] = [
+  const figures: readonly Metric[] = [
     rate("Published", rates?.published),
     rate("Fell due", rates?.fired),
     rate("Acknowledged", rates?.acknowledged),
@@ -70,7 +70,7 @@ export function Figures({
       name: "Oldest waiting",
       history: rates?.age ?? [],
       value: ageMs / 1000,
-      format: (value) => (value === 0 ? "–" : duration(value * 1000)),
+      format: (value) => (value === 0 ? "–" : formatDuration(value * 1000)),
       isBad: ageMs > LATE_MS,
     },
     { ...level("Waiting", "waiting"), isBad: ageMs > LATE_MS },
@@ -90,7 +90,9 @@ export function Figures({
           </div>
         ))}
       </dl>
-      {rates && <AsTable>{() => <History rates={rates} figures={figures} />}</AsTable>}
+      {rates && (
+        <CollapsibleTable>{() => <History rates={rates} figures={figures} />}</CollapsibleTable>
+      )}
     </section>
   );
 }
@@ -115,7 +117,7 @@ function History({
   figures,
 }: {
   readonly rates: Rates;
-  readonly figures: readonly Figure[];
+  readonly figures: readonly Metric[];
 }) {
   const columns: Column<number>[] = [
     { title: "From", cell: (bin) => <Time at={rates.from + bin * rates.stepMs} /> },

@@ -1,25 +1,25 @@
 /** The overview page, which shows current problems, key metrics and upcoming load. */
 import { useSignal } from "@preact/signals";
-import { call } from "../../api/call.ts";
-import { NO_ANSWER, serverUrl, toApiError } from "../../api/request.ts";
+import { callApi } from "../../api/call.ts";
+import { NO_RESPONSE_CODE, serverUrl, toApiError } from "../../api/request.ts";
 import { readSchedules } from "../../api/schedule-pages.ts";
 import type { Topic } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
-import { Code, Empty, Head, Loaded } from "../../parts/layout.tsx";
-import { go, link } from "../../state/address.ts";
+import { Code, EmptyState, PageHeading, PollResult } from "../../parts/layout.tsx";
+import { navigate, pageUrl } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
-import { useAnswer, usePoll } from "../../state/poll.ts";
+import { useApiPoll, usePoll } from "../../state/poll.ts";
 import type { Poll } from "../../state/poll.ts";
-import { may, session } from "../../state/session.ts";
+import { hasPermission, session } from "../../state/session.ts";
 import { useShortcuts } from "../../state/shortcuts.ts";
-import { count } from "../../text/figures.ts";
+import { formatCount } from "../../text/figures.ts";
 import { PublishButton } from "../events/publish.tsx";
-import { ServerFacts } from "../server/server-facts.tsx";
+import { ServerHealth } from "../server/server-facts.tsx";
 import { TopicLanes, useTopicsTimeline } from "../topics/topic-lanes.tsx";
-import { concerns, headline } from "./attention.ts";
-import type { Concern } from "./attention.ts";
-import { Figures, useRates } from "./figures.tsx";
-import { Peaks } from "./peaks.tsx";
+import { findHealthAlerts, healthHeadline } from "./attention.ts";
+import type { HealthAlert } from "./attention.ts";
+import { OverviewMetrics, useRates } from "./figures.tsx";
+import { UpcomingPeaks } from "./peaks.tsx";
 
 const LINES_FIRST = 5;
 const LINES_MAX = 200;
@@ -27,35 +27,39 @@ const LINES_MAX = 200;
 const SCHEDULES_MAX = 1000;
 
 export function Overview() {
-  const topics = useAnswer("listTopics", {});
+  const topics = useApiPoll("listTopics", {});
   const all = useConcerns(topics);
   const timeline = useTopicsTimeline();
   const rates = useRates({}).value;
   const isEmpty = topics.value?.topics.length === 0;
   const title =
-    all === undefined ? "Overview" : isEmpty && all.length === 0 ? "No events yet" : headline(all);
+    all === undefined
+      ? "Overview"
+      : isEmpty && all.length === 0
+        ? "No events yet"
+        : healthHeadline(all);
   return (
     <>
-      <Head title={title} name="Overview">
+      <PageHeading title={title} name="Overview">
         <PublishButton isPrimary={isEmpty} />
-      </Head>
+      </PageHeading>
       <Concerns all={all ?? []} />
       <UncheckedSchedules />
-      <Loaded poll={topics}>
+      <PollResult poll={topics}>
         {(value) =>
           isEmpty ? (
             <FirstSteps />
           ) : (
             <>
-              <Figures topics={value.topics} rates={rates} />
+              <OverviewMetrics topics={value.topics} rates={rates} />
               <TopicLanes topics={value.topics} poll={timeline} />
             </>
           )
         }
-      </Loaded>
+      </PollResult>
       <div class="columns">
-        {!isEmpty && <Peaks />}
-        <ServerFacts title="This server" />
+        {!isEmpty && <UpcomingPeaks />}
+        <ServerHealth title="This server" />
       </div>
     </>
   );
@@ -63,7 +67,8 @@ export function Overview() {
 
 function useSchedules() {
   const load = (signal: AbortSignal) => readSchedules({ limit: SCHEDULES_MAX }, signal);
-  return usePoll("checked schedules", may("listSchedules") ? load : undefined, 30_000).value;
+  return usePoll("checked schedules", hasPermission("listSchedules") ? load : undefined, 30_000)
+    .value;
 }
 
 function UncheckedSchedules() {
@@ -71,24 +76,27 @@ function UncheckedSchedules() {
   if (next === undefined) return null;
   return (
     <p class="dim">
-      Only the first {count(SCHEDULES_MAX)} of {count(total)} schedules are checked for late runs.
+      Only the first {formatCount(SCHEDULES_MAX)} of {formatCount(total)} schedules are checked for
+      late runs.
     </p>
   );
 }
 
 /** Returns the current problems, or undefined while the data needed to detect them is loading. */
-function useConcerns(topics: Poll<{ readonly topics: readonly Topic[] }>): Concern[] | undefined {
-  const groups = useAnswer("listGroups", {}, 4000);
-  const errors = useAnswer("listDeadLetterErrors", {}, 4000);
+function useConcerns(
+  topics: Poll<{ readonly topics: readonly Topic[] }>,
+): HealthAlert[] | undefined {
+  const groups = useApiPoll("listGroups", {}, 4000);
+  const errors = useApiPoll("listDeadLetterErrors", {}, 4000);
   const schedules = useSchedules()?.schedules ?? [];
-  const { disk, backupFailure, damagedReads } = useAnswer("getServer", {}, 10_000).value ?? {};
-  const nodes = useAnswer("getCluster", {}, 10_000).value?.nodes;
-  const webhooks = useAnswer("listWebhooks", {}, 30_000).value?.webhooks;
+  const { disk, backupFailure, damagedReads } = useApiPoll("getServer", {}, 10_000).value ?? {};
+  const nodes = useApiPoll("getCluster", {}, 10_000).value?.nodes;
+  const webhooks = useApiPoll("listWebhooks", {}, 30_000).value?.webhooks;
   const { value: readiness } = usePoll("readiness", reasonOfNotReady, 10_000);
   const isLoading = [topics, groups, errors].some(({ load, value }) => load && value === undefined);
   if (!readiness?.reason && isLoading) return undefined;
   const known = { groups: groups.value?.groups ?? [], errors: errors.value?.errors ?? [] };
-  return concerns({
+  return findHealthAlerts({
     ...known,
     topics: topics.value?.topics ?? [],
     now: now(),
@@ -105,22 +113,22 @@ function useConcerns(topics: Poll<{ readonly topics: readonly Topic[] }>): Conce
 async function reasonOfNotReady(
   signal: AbortSignal,
 ): Promise<{ readonly reason?: string | undefined }> {
-  return call("getReadiness", {}, signal).catch((thrown: unknown) => {
+  return callApi("getReadiness", {}, signal).catch((thrown: unknown) => {
     const { code, message } = toApiError(thrown);
-    if (code === NO_ANSWER) throw thrown;
+    if (code === NO_RESPONSE_CODE) throw thrown;
     return { reason: message };
   });
 }
 
-function Concerns({ all }: { readonly all: readonly Concern[] }) {
+function Concerns({ all }: { readonly all: readonly HealthAlert[] }) {
   const most = useSignal<number>(LINES_FIRST);
   const shown = all.slice(0, most.value);
-  const hrefs = shown.map(({ page, params }) => link(page, params));
+  const hrefs = shown.map(({ page, params }) => pageUrl(page, params));
   useShortcuts(
     hrefs.slice(0, LINES_FIRST).map((href, at) => ({
       key: `${at + 1}`,
       label: `open line ${at + 1}`,
-      run: () => go(href),
+      run: () => navigate(href),
       isQuiet: at > 0,
     })),
   );
@@ -157,12 +165,12 @@ function FirstSteps() {
     `${curl} -N '${topic}/subscribe?group=mailer'`,
   ];
   return (
-    <Empty>
+    <EmptyState>
       <p>
         An event is a message with a due time. Publish one here or from a terminal, and watch it
         fall due.
       </p>
       <Code>{lines.join("\n")}</Code>
-    </Empty>
+    </EmptyState>
   );
 }

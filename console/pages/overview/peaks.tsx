@@ -1,15 +1,15 @@
 /** Shows the 15-minute periods of the next 24 hours in which the most events are due. */
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import { readTimeline } from "../../api/timeline-pages.ts";
-import { Empty, Loaded, Section } from "../../parts/layout.tsx";
+import { EmptyState, PollResult, Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { Distance, Time } from "../../parts/time.tsx";
-import { link } from "../../state/address.ts";
+import { RelativeTime, Time } from "../../parts/time.tsx";
+import { pageUrl } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
 import { usePoll } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { about, plural, sum } from "../../text/figures.ts";
+import { hasPermission } from "../../state/session.ts";
+import { formatApproximate, plural, sum } from "../../text/figures.ts";
 
 const QUARTER_MS = 900_000;
 const BINS = 96;
@@ -33,40 +33,40 @@ const columns: readonly Column<Peak>[] = [
     title: "Begins",
     cell: ({ from }) => (
       <span class="dim">
-        <Distance at={from} />
+        <RelativeTime at={from} />
       </span>
     ),
   },
   {
     title: "Busiest topic",
     kind: "wide",
-    cell: ({ topic, from, to }) => <a href={link("topic", { topic, from, to })}>{topic}</a>,
+    cell: ({ topic, from, to }) => <a href={pageUrl("topic", { topic, from, to })}>{topic}</a>,
   },
   { title: "In 15 min", kind: "number", cell: ({ due }) => plural(due, "event") },
   {
     title: "vs. average",
     kind: "number",
     isSpare: true,
-    cell: ({ factor }) => <span class="dim">{about(factor)} ×</span>,
+    cell: ({ factor }) => <span class="dim">{formatApproximate(factor)} ×</span>,
   },
 ];
 
-export function Peaks() {
-  const poll = usePoll("peaks", may("getTimeline") ? loadPeaks : undefined, 40_000);
+export function UpcomingPeaks() {
+  const poll = usePoll("peaks", hasPermission("getTimeline") ? loadPeaks : undefined, 40_000);
   return (
     <Section title="Next peaks">
-      <Loaded poll={poll}>
+      <PollResult poll={poll}>
         {({ peaks, note }) => (
           <>
             {peaks.length > 0 ? (
               <Table label="Next peaks" columns={columns} rows={peaks} />
             ) : (
-              <Empty>No peak in the next 24 hours.</Empty>
+              <EmptyState>No peak in the next 24 hours.</EmptyState>
             )}
             {note && <p class="dim">{note}</p>}
           </>
         )}
-      </Loaded>
+      </PollResult>
     </Section>
   );
 }
@@ -75,7 +75,7 @@ async function loadPeaks(signal: AbortSignal): Promise<{ peaks: Peak[]; note: st
   const from = Math.ceil(now() / QUARTER_MS) * QUARTER_MS;
   const { bins, topics, next, complete } = await readTimeline(
     { from, to: from + BINS * QUARTER_MS, bins: BINS, limit: TOPICS_MAX },
-    (query) => call("getTimeline", query, signal),
+    (query) => callApi("getTimeline", query, signal),
   );
   const mean = sum(bins.map(({ due }) => due)) / BINS;
   const all = bins.map((bin, at) => {

@@ -3,7 +3,7 @@
  */
 import cronstrue from "cronstrue";
 
-export function inWords(line: string): string {
+export function describeCron(line: string): string {
   if (line.startsWith("@every ")) return `Every ${line.slice("@every ".length)}`;
   try {
     return cronstrue.toString(line, { use24HourTimeFormat: true });

@@ -3,40 +3,41 @@
  * the viewer's time zone and UTC.
  */
 import { useEffect } from "preact/hooks";
-import type { Given } from "../../api/call.ts";
-import { Empty, Loaded } from "../../parts/layout.tsx";
+import type { ApiParams } from "../../api/call.ts";
+import { EmptyState, PollResult } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { now, tick } from "../../state/clock.ts";
-import { useAnswer } from "../../state/poll.ts";
-import { city, nextClockChange, viewerZone, written } from "../../text/times.ts";
+import { now, currentTime } from "../../state/clock.ts";
+import { useApiPoll } from "../../state/poll.ts";
+import { zoneCityName, nextClockChange, viewerZone, formatTime } from "../../text/times.ts";
 
-export function NextRuns(line: Given<"previewSchedule"> & { readonly timeZone: string }) {
-  const poll = useAnswer("previewSchedule", { ...line, count: 5 }, 30_000);
-  const isPast = (poll.value?.instants[0] ?? Infinity) < tick.value;
+export function NextRuns(line: ApiParams<"previewSchedule"> & { readonly timeZone: string }) {
+  const poll = useApiPoll("previewSchedule", { ...line, count: 5 }, 30_000);
+  const isPast = (poll.value?.instants[0] ?? Infinity) < currentTime.value;
   useEffect(() => void (isPast && poll.refresh()), [isPast, poll.value]);
   const columns = [...new Set([line.timeZone, viewerZone, "UTC"])].map(
     (zone, at): Column<number> => ({
-      title: zone === viewerZone ? `${city(zone)} (yours)` : city(zone),
-      cell: (time) => written(time, at === 0 ? "full" : "week", zone),
+      title: zone === viewerZone ? `${zoneCityName(zone)} (yours)` : zoneCityName(zone),
+      cell: (time) => formatTime(time, at === 0 ? "full" : "week", zone),
     }),
   );
   return (
-    <Loaded poll={poll}>
+    <PollResult poll={poll}>
       {({ instants }) => {
-        if (instants.length === 0) return <Empty>No more runs are scheduled.</Empty>;
+        if (instants.length === 0) return <EmptyState>No more runs are scheduled.</EmptyState>;
         const change = nextClockChange(now(), line.timeZone);
         return (
           <>
             <Table label="Next runs" kind="data" columns={columns} rows={instants} />
             {change && (
               <p class="dim">
-                Clocks in {city(line.timeZone)} change on {written(change, "date", line.timeZone)}.
+                Clocks in {zoneCityName(line.timeZone)} change on{" "}
+                {formatTime(change, "date", line.timeZone)}.
               </p>
             )}
           </>
         );
       }}
-    </Loaded>
+    </PollResult>
   );
 }

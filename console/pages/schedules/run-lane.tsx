@@ -1,12 +1,12 @@
 /** The runs of a schedule as dots on the time axis. */
-import type { Answer } from "../../api/call.ts";
+import type { ApiResponse } from "../../api/call.ts";
 import { now } from "../../state/clock.ts";
-import { placeOf } from "../../text/time-scale.ts";
+import { axisPosition } from "../../text/time-scale.ts";
 import type { Axis } from "../../text/time-scale.ts";
-import { moment } from "../../text/times.ts";
+import { formatShortTime } from "../../text/times.ts";
 
-type Runs = Answer<"listScheduleRuns">["schedules"][number];
-export type Run = Runs["runs"][number];
+type Runs = ApiResponse<"listScheduleRuns">["schedules"][number];
+export type ScheduleRun = Runs["runs"][number];
 
 export const outcomeNames = {
   ran: "ran",
@@ -16,13 +16,14 @@ export const outcomeNames = {
   skipped: "skipped",
   refused: "over quota",
 } as const;
-export const runMarks = Object.fromEntries(
+export const runLegendLabels = Object.fromEntries(
   Object.entries(outcomeNames).map(([outcome, words]) => [`run ${outcome}`, words]),
 );
 
 export function RunLane({ axis, of }: { readonly axis: Axis; readonly of: Runs | undefined }) {
   const time = now();
-  const x = (at: number): string => `${Math.min(Math.max(placeOf(axis, at - time), 0), 1) * 100}%`;
+  const x = (at: number): string =>
+    `${Math.min(Math.max(axisPosition(axis, at - time), 0), 1) * 100}%`;
   // Normal runs are drawn first, so that they do not cover problem runs.
   const runs =
     of?.runs.toSorted((a, b) => Number(a.outcome !== "ran") - Number(b.outcome !== "ran")) ?? [];
@@ -43,7 +44,7 @@ export function RunLane({ axis, of }: { readonly axis: Axis; readonly of: Runs |
       {runs.map(({ at, outcome }) => (
         <circle class={`run ${outcome}`} cx={x(at)} cy={outcome === "late" ? 32 : 24} r="3.5">
           <title>
-            {moment(at, time)}: {outcomeNames[outcome]}
+            {formatShortTime(at, time)}: {outcomeNames[outcome]}
           </title>
         </circle>
       ))}

@@ -1,20 +1,20 @@
 /** The dialog that creates or edits a schedule, with a live preview of its next runs. */
 import { useSignal } from "@preact/signals";
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import { findSchedule } from "../../api/schedule-pages.ts";
 import type { StoredSchedule } from "../../api/schemas.ts";
 import { Dialog } from "../../parts/dialog.tsx";
-import type { Form } from "../../parts/dialog.tsx";
-import { Field, TimeField, typedDuration, typedTime } from "../../parts/fields.tsx";
-import { tick } from "../../state/clock.ts";
-import { filterLine, parseTags } from "../../text/filter-line.ts";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
+import { Field, TimeField, parseDurationField, parseTimeField } from "../../parts/fields.tsx";
+import { currentTime } from "../../state/clock.ts";
+import { formatFilterLine, parseTags } from "../../text/filter-line.ts";
 import { viewerZone } from "../../text/times.ts";
-import { exactDuration, parseTime } from "../../text/typed-times.ts";
+import { formatExactDuration, parseTime } from "../../text/typed-times.ts";
 import { TopicField } from "../events/publish.tsx";
-import { inWords } from "./cron-words.ts";
+import { describeCron } from "./cron-words.ts";
 import { NextRuns } from "./next-runs.tsx";
 
-export const missedNames = {
+export const missedRunPolicyLabels = {
   "fire-once": "Run once for all missed runs",
   "fire-all": "Run every missed run",
   skip: "Skip missed runs",
@@ -32,7 +32,7 @@ interface Props {
   readonly old?: StoredSchedule | undefined;
 }
 
-async function save(form: Form, { old }: Props): Promise<string> {
+async function save(form: FormValueGetter, { old }: Props): Promise<string> {
   const where = { topic: old?.topic ?? form("topic"), name: old?.name ?? form("name") };
   if (!old && (await findSchedule(where)) !== undefined) {
     throw new Error(
@@ -48,14 +48,14 @@ async function save(form: Form, { old }: Props): Promise<string> {
   const typed = {
     cron: form("cron"),
     timeZone: form("zone"),
-    startAt: start ? typedTime(start) : undefined,
-    endAt: end ? typedTime(end) : undefined,
-    jitterMs: jitter ? typedDuration("Random delay", jitter) : undefined,
+    startAt: start ? parseTimeField(start) : undefined,
+    endAt: end ? parseTimeField(end) : undefined,
+    jitterMs: jitter ? parseDurationField("Random delay", jitter) : undefined,
     meta: parseTags(form("tags")),
     missed: form("missed") as StoredSchedule["missed"],
     overlap: form("overlap") as StoredSchedule["overlap"],
   };
-  await call("putSchedule", { ...where, body: { priority, ...payload, ...typed } });
+  await callApi("putSchedule", { ...where, body: { priority, ...payload, ...typed } });
   return `Saved ${where.name}`;
 }
 
@@ -69,7 +69,7 @@ export function ScheduleForm({ topic, old }: Props) {
   const start = useSignal(exactTime(old?.startAt));
   const end = useSignal(exactTime(old?.endAt));
   // Relative times such as "in 2 h" use a fixed base, or the preview would be refetched constantly.
-  const opened = useSignal(tick.peek()).value;
+  const opened = useSignal(currentTime.peek()).value;
   const [startAt, endAt] = [start, end].map(({ value }) => parseTime(value, opened));
   const { payloadBase64, jitterMs, overlap } = old ?? {};
   const hidden = old && old.payload === undefined ? HIDDEN_PAYLOAD : undefined;
@@ -90,7 +90,7 @@ export function ScheduleForm({ topic, old }: Props) {
         name="cron"
         text={cron}
         isRequired
-        hint={inWords(cron.value)}
+        hint={describeCron(cron.value)}
       />
       <Field
         label="Time zone"
@@ -107,20 +107,20 @@ export function ScheduleForm({ topic, old }: Props) {
       <Field
         label="Random delay"
         name="jitter"
-        initial={jitterMs ? exactDuration(jitterMs) : ""}
+        initial={jitterMs ? formatExactDuration(jitterMs) : ""}
         hint="Maximum delay added to each run, such as 30 s"
       />
       <Field
         label="Missed runs"
         name="missed"
         initial={old?.missed}
-        options={Object.entries(missedNames)}
+        options={Object.entries(missedRunPolicyLabels)}
       />
       <Field label="If a run is unfinished" name="overlap" initial={overlap} options={overlaps} />
       {payloadBase64 === undefined && (
         <Field label="Payload" name="payload" rows={3} initial={old?.payload} hint={hidden} />
       )}
-      <Field label="Tags" name="tags" initial={filterLine({ meta: old?.meta })} />
+      <Field label="Tags" name="tags" initial={formatFilterLine({ meta: old?.meta })} />
     </Dialog>
   );
 }

@@ -1,31 +1,31 @@
 /** The list of schedules, with their past and upcoming runs on a time axis. */
 import { useSignal } from "@preact/signals";
-import { call } from "../../api/call.ts";
-import { NO_ANSWER } from "../../api/request.ts";
+import { callApi } from "../../api/call.ts";
+import { NO_RESPONSE_CODE } from "../../api/request.ts";
 import { findSchedule, readSchedules } from "../../api/schedule-pages.ts";
 import type { StoredSchedule } from "../../api/schemas.ts";
-import { Ticks } from "../../parts/axis.tsx";
-import { Button, Choice } from "../../parts/button.tsx";
-import { open } from "../../parts/dialog.tsx";
-import { Filter } from "../../parts/fields.tsx";
-import { Empty, Head, Loaded, Problem } from "../../parts/layout.tsx";
+import { AxisTicks } from "../../parts/axis.tsx";
+import { Button, ToggleGroup } from "../../parts/button.tsx";
+import { openDialog } from "../../parts/dialog.tsx";
+import { FilterInput } from "../../parts/fields.tsx";
+import { EmptyState, PageHeading, PollResult, ErrorMessage } from "../../parts/layout.tsx";
 import { Legend } from "../../parts/legend.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column, Selection } from "../../parts/table.tsx";
-import { Distance } from "../../parts/time.tsx";
-import { here, param, replace } from "../../state/address.ts";
-import { act } from "../../state/notices.ts";
+import { RelativeTime } from "../../parts/time.tsx";
+import { currentUrlWith, urlParam, replaceUrl } from "../../state/address.ts";
+import { runWithNotice } from "../../state/notices.ts";
 import { usePoll } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
+import { hasPermission } from "../../state/session.ts";
 import { useShortcuts } from "../../state/shortcuts.ts";
-import { count, plural } from "../../text/figures.ts";
+import { formatCount, plural } from "../../text/figures.ts";
 import type { Axis } from "../../text/time-scale.ts";
-import { city } from "../../text/times.ts";
-import { inWords } from "./cron-words.ts";
-import { RunLane, runMarks } from "./run-lane.tsx";
+import { zoneCityName } from "../../text/times.ts";
+import { describeCron } from "./cron-words.ts";
+import { RunLane, runLegendLabels } from "./run-lane.tsx";
 import { ScheduleDetails } from "./schedule-details.tsx";
 import { ScheduleForm } from "./schedule-form.tsx";
-import { keyOf, useRuns } from "./use-runs.ts";
+import { scheduleKeyOf, useRuns } from "./use-runs.ts";
 
 const ROWS = 25;
 const DAY_MS = 86_400_000;
@@ -40,26 +40,26 @@ export function Schedules() {
   const total = useSchedules(undefined).value?.total;
   return (
     <>
-      <Head title={total ? plural(total, "schedule") : "Schedules"} name="Schedules" />
+      <PageHeading title={total ? plural(total, "schedule") : "Schedules"} name="Schedules" />
       <ScheduleList topic={undefined} />
     </>
   );
 }
 
 function chosenOf(topic: string | undefined) {
-  return { topic, search: param("search"), after: param("after"), limit: ROWS };
+  return { topic, search: urlParam("search"), after: urlParam("after"), limit: ROWS };
 }
 
 function useSchedules(topic: string | undefined) {
   const asked = chosenOf(topic);
   const load = (signal: AbortSignal) => readSchedules(asked, signal);
-  return usePoll(["schedules", asked], may("listSchedules") ? load : undefined, 4000);
+  return usePoll(["schedules", asked], hasPermission("listSchedules") ? load : undefined, 4000);
 }
 
 /** Loads the schedule that the URL selects if it is not on the current page of the list. */
 function useLinked(listed: readonly StoredSchedule[] | undefined): StoredSchedule[] {
-  const topic = param("of");
-  const name = param("name");
+  const topic = urlParam("of");
+  const name = urlParam("name");
   const isMissing = topic !== undefined && name !== undefined && listed?.some(isOpen) === false;
   const load = isMissing
     ? async (signal: AbortSignal) => [await findSchedule({ topic, name }, signal)]
@@ -69,14 +69,14 @@ function useLinked(listed: readonly StoredSchedule[] | undefined): StoredSchedul
 }
 
 function PageLinks({ shown, total = shown, next }: PageProps) {
-  const to = (after: string | undefined) => here({ ...firstPage, after });
-  if ((param("after") ?? next) === undefined) return null;
+  const to = (after: string | undefined) => currentUrlWith({ ...firstPage, after });
+  if ((urlParam("after") ?? next) === undefined) return null;
   return (
     <>
       <span class="dim">
-        {count(shown)} of {count(total)}
+        {formatCount(shown)} of {formatCount(total)}
       </span>
-      {param("after") && <a href={to(undefined)}>First schedules</a>}
+      {urlParam("after") && <a href={to(undefined)}>First schedules</a>}
       {next && (
         <a href={to(next)} onClick={() => scrollTo(0, 0)}>
           Next schedules
@@ -95,46 +95,46 @@ interface PageProps {
 export function ScheduleList({ topic }: { readonly topic: string | undefined }) {
   const poll = useSchedules(topic);
   const selection = useSignal<ReadonlySet<string>>(new Set());
-  const create = (): void => open(<ScheduleForm topic={topic} />);
+  const create = (): void => openDialog(<ScheduleForm topic={topic} />);
   const linked = useLinked(poll.value?.schedules);
   const rows = [...linked, ...(poll.value?.schedules ?? [])];
-  const chosen = rows.filter((each) => selection.value.has(keyOf(each)));
+  const chosen = rows.filter((each) => selection.value.has(scheduleKeyOf(each)));
   return (
     <>
       <div class="toolbar">
-        <Filter label="Find a schedule" name="search" resets={firstPage} />
-        <Choice<string>
+        <FilterInput label="Find a schedule" name="search" resets={firstPage} />
+        <ToggleGroup<string>
           label="Time axis"
           options={spans}
-          value={param("days") ?? "1"}
-          onChange={(days) => replace(here({ days, shift: undefined }))}
+          value={urlParam("days") ?? "1"}
+          onChange={(days) => replaceUrl(currentUrlWith({ days, shift: undefined }))}
         />
-        {may("putSchedule") && (
+        {hasPermission("putSchedule") && (
           <Button kind="primary" onClick={create}>
             New schedule
           </Button>
         )}
       </div>
       {chosen.length > 0 && <Selected chosen={chosen} selection={selection} />}
-      <Loaded poll={poll}>
+      <PollResult poll={poll}>
         {({ schedules, next, total }) =>
-          rows.length === 0 && !param("after") ? (
-            <Empty>
-              {param("search")
+          rows.length === 0 && !urlParam("after") ? (
+            <EmptyState>
+              {urlParam("search")
                 ? "No schedule name matches."
                 : "No schedules yet. A schedule publishes recurring events from a cron expression."}
-            </Empty>
+            </EmptyState>
           ) : (
             <>
               <Lanes topic={topic} schedules={rows} linked={linked[0]} selection={selection} />
               <div class="actions">
-                <Legend marks={runMarks} />
+                <Legend marks={runLegendLabels} />
                 <PageLinks shown={schedules.length} total={total} next={next} />
               </div>
             </>
           )
         }
-      </Loaded>
+      </PollResult>
     </>
   );
 }
@@ -148,8 +148,8 @@ function Selected({
 }) {
   const all =
     (operation: "pauseSchedule" | "resumeSchedule", verb: string) => async (): Promise<void> => {
-      await act(
-        Promise.all(chosen.map(({ topic, name }) => call(operation, { topic, name }))),
+      await runWithNotice(
+        Promise.all(chosen.map(({ topic, name }) => callApi(operation, { topic, name }))),
         `${verb} ${plural(chosen.length, "schedule")}`,
       );
       selection.value = new Set();
@@ -173,9 +173,10 @@ function Selected({
  * Returns the time axis, initially one quarter in the past. The keys [ and ] shift it by a quarter.
  */
 function useAxis(): Axis {
-  const days = Number(spans.find(([each]) => each === param("days"))?.[0] ?? 1);
-  const shift = Math.min(Math.max(Math.trunc(Number(param("shift"))) || 0, -400), 400);
-  const move = (by: number) => (): void => replace(here({ shift: shift + by || undefined }));
+  const days = Number(spans.find(([each]) => each === urlParam("days"))?.[0] ?? 1);
+  const shift = Math.min(Math.max(Math.trunc(Number(urlParam("shift"))) || 0, -400), 400);
+  const move = (by: number) => (): void =>
+    replaceUrl(currentUrlWith({ shift: shift + by || undefined }));
   useShortcuts([
     { key: "[", label: "earlier", run: move(-1) },
     { key: "]", label: "later", run: move(1) },
@@ -193,20 +194,22 @@ interface LanesProps {
 }
 
 function isOpen({ topic, name }: StoredSchedule): boolean {
-  return name === param("name") && topic === param("of");
+  return name === urlParam("name") && topic === urlParam("of");
 }
 
 function nameCell(schedule: StoredSchedule) {
   const { topic, name, cron } = schedule;
-  const href = here(isOpen(schedule) ? { of: undefined, name: undefined } : { of: topic, name });
+  const href = currentUrlWith(
+    isOpen(schedule) ? { of: undefined, name: undefined } : { of: topic, name },
+  );
   return (
     <>
       <a class="name" aria-expanded={isOpen(schedule)} href={href}>
         {name}
       </a>{" "}
       <span class="dim">{topic}</span>
-      <div class="dim words" title={inWords(cron)}>
-        {inWords(cron)}
+      <div class="dim words" title={describeCron(cron)}>
+        {describeCron(cron)}
       </div>
     </>
   );
@@ -224,37 +227,37 @@ function Lanes({ topic, schedules, linked, selection }: LanesProps) {
       head: (
         <>
           <span class="unseen">Runs</span>
-          <Ticks axis={axis} />
+          <AxisTicks axis={axis} />
         </>
       ),
       kind: "wide",
-      cell: (each) => <RunLane axis={axis} of={runsOf.get(keyOf(each))} />,
+      cell: (each) => <RunLane axis={axis} of={runsOf.get(scheduleKeyOf(each))} />,
     },
     {
       title: "Next run",
       kind: "number",
       cell: ({ paused, nextAt }) =>
-        paused ? <span class="badge">paused</span> : <Distance at={nextAt} />,
+        paused ? <span class="badge">paused</span> : <RelativeTime at={nextAt} />,
     },
     {
       title: "Zone",
       isSpare: true,
-      cell: ({ timeZone }) => <span class="dim">{city(timeZone)}</span>,
+      cell: ({ timeZone }) => <span class="dim">{zoneCityName(timeZone)}</span>,
     },
   ];
   return (
     <>
-      {error && error.code !== NO_ANSWER && <Problem error={error} />}
+      {error && error.code !== NO_RESPONSE_CODE && <ErrorMessage error={error} />}
       <Table
         label="Schedules"
         kind="lanes"
         columns={columns}
         rows={schedules}
-        keyOf={keyOf}
-        selection={may("pauseSchedule") ? selection : undefined}
+        keyOf={scheduleKeyOf}
+        selection={hasPermission("pauseSchedule") ? selection : undefined}
         isOpen={isOpen}
         details={(each) => (
-          <ScheduleDetails schedule={each} runs={runsOf.get(keyOf(each))?.runs ?? []} />
+          <ScheduleDetails schedule={each} runs={runsOf.get(scheduleKeyOf(each))?.runs ?? []} />
         )}
       />
     </>

@@ -4,28 +4,28 @@
  */
 import { signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
-import { call } from "../../api/call.ts";
-import type { Given } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
+import type { ApiParams } from "../../api/call.ts";
 import { toApiError } from "../../api/request.ts";
 import type { ApiError } from "../../api/request.ts";
 import type { ScheduleRuns } from "../../api/schemas.ts";
 import { now } from "../../state/clock.ts";
-import { changes } from "../../state/poll.ts";
+import { mutationCount } from "../../state/poll.ts";
 import type { Axis } from "../../text/time-scale.ts";
 
 const EVERY_MS = 15_000;
 /** The delay after a refresh, as a multiple of the time that the refresh took. */
-const REST = 20;
+const DELAY_FACTOR = 20;
 
-type Query = Given<"listScheduleRuns"> & { readonly limit: number };
+type Query = ApiParams<"listScheduleRuns"> & { readonly limit: number };
 
 interface Runs {
-  /** The runs of each schedule, keyed by keyOf(). */
+  /** The runs of each schedule, keyed by scheduleKeyOf(). */
   readonly byKey: ReadonlyMap<string, ScheduleRuns>;
   readonly error?: ApiError;
 }
 
-export function keyOf({ topic, name }: Pick<ScheduleRuns, "topic" | "name">): string {
+export function scheduleKeyOf({ topic, name }: Pick<ScheduleRuns, "topic" | "name">): string {
   return JSON.stringify([topic, name]);
 }
 
@@ -38,8 +38,8 @@ export function useRuns(query: Query, axis: Axis): Runs {
       const span = { from: now() + axis.from, to: now() + axis.to };
       for (let { after, limit } = query; limit > 0;) {
         const asked = { ...query, ...span, after, limit };
-        const { schedules, next } = await call("listScheduleRuns", asked, ended.signal);
-        const added = schedules.map((each) => [keyOf(each), each] as const);
+        const { schedules, next } = await callApi("listScheduleRuns", asked, ended.signal);
+        const added = schedules.map((each) => [scheduleKeyOf(each), each] as const);
         runs.value = { byKey: new Map([...runs.peek().byKey, ...added]) };
         after = next;
         limit = next === undefined ? 0 : limit - schedules.length;
@@ -53,13 +53,13 @@ export function useRuns(query: Query, axis: Axis): Runs {
         });
       }
       if (ended.signal.aborted) return;
-      timer = setTimeout(round, Math.max(EVERY_MS, (performance.now() - began) * REST));
+      timer = setTimeout(round, Math.max(EVERY_MS, (performance.now() - began) * DELAY_FACTOR));
     };
     void round();
     return () => {
       ended.abort();
       clearTimeout(timer);
     };
-  }, [runs, changes.value]);
+  }, [runs, mutationCount.value]);
   return runs.value;
 }

@@ -3,14 +3,19 @@
  * comparison, and otherwise fields, tags, functions and keywords.
  */
 import type { Completion, CompletionContext, CompletionResult } from "@codemirror/autocomplete";
-import { param } from "../../state/address.ts";
-import { literal } from "../../text/quoting.ts";
-import { keysOf, measurements, tagValues, written } from "./names.ts";
-import { functions, keywords, tokensOf } from "./statement.ts";
+import { urlParam } from "../../state/address.ts";
+import { quoteLiteral } from "../../text/quoting.ts";
+import { listMeasurementKeys, listMeasurements, listTagValues, quoteIfNeeded } from "./names.ts";
+import { influxqlFunctions, influxqlKeywords, tokensOf } from "./statement.ts";
 
 const words: readonly Completion[] = [
-  ...keywords.map((label) => ({ label, boost: -2 })),
-  ...functions.map((label) => ({ label, apply: `${label}(`, detail: "function", boost: -1 })),
+  ...influxqlKeywords.map((label) => ({ label, boost: -2 })),
+  ...influxqlFunctions.map((label) => ({
+    label,
+    apply: `${label}(`,
+    detail: "function",
+    boost: -1,
+  })),
   { label: "$range", detail: "the chosen time range" },
   { label: "$step", detail: "an interval that fits the chart" },
 ];
@@ -19,10 +24,12 @@ function unquoted(name = ""): string {
   return name.replace(/^"|"$/g, "").replaceAll(/\\(.)/g, "$1");
 }
 
-export async function complete(context: CompletionContext): Promise<CompletionResult | null> {
+export async function completeInfluxql(
+  context: CompletionContext,
+): Promise<CompletionResult | null> {
   const { from, text } = context.matchBefore(/["']?[\w$]*/) ?? { from: context.pos, text: "" };
   if (text === "" && !context.explicit) return null;
-  const place = { database: param("db") };
+  const place = { database: urlParam("db") };
   const tokens = tokensOf(context.state.doc.toString());
   const before = tokens.filter((token) => token.from < from);
   const beforeLast = before.at(-2);
@@ -34,7 +41,7 @@ export async function complete(context: CompletionContext): Promise<CompletionRe
   );
   const named = (name: string, detail: string): Completion => ({
     label: text.startsWith('"') ? `"${name}"` : name,
-    apply: written(name),
+    apply: quoteIfNeeded(name),
     detail,
   });
   // Ignore failed schema lookups, so that keywords are still suggested.
@@ -42,7 +49,7 @@ export async function complete(context: CompletionContext): Promise<CompletionRe
   if (isFrom(last)) {
     return {
       from,
-      options: (await measurements(place, unquoted(text)).catch(none)).map((name) =>
+      options: (await listMeasurements(place, unquoted(text)).catch(none)).map((name) =>
         named(name, "measurement"),
       ),
     };
@@ -50,15 +57,15 @@ export async function complete(context: CompletionContext): Promise<CompletionRe
   if (text.startsWith("'")) {
     const values =
       last?.text === "=" && measurement
-        ? await tagValues(place, measurement, unquoted(beforeLast?.text)).catch(none)
+        ? await listTagValues(place, measurement, unquoted(beforeLast?.text)).catch(none)
         : [];
     return {
       from,
-      options: values.map((value) => ({ label: literal(value) })),
+      options: values.map((value) => ({ label: quoteLiteral(value) })),
       validFor: /^'\w*$/,
     };
   }
-  const keys = measurement === "" ? [] : await keysOf(place, measurement).catch(none);
+  const keys = measurement === "" ? [] : await listMeasurementKeys(place, measurement).catch(none);
   return {
     from,
     options: [...keys.map(({ name, type }) => named(name, type)), ...words],

@@ -8,7 +8,7 @@ import { StateEffect, StateField } from "@codemirror/state";
 import { Decoration, EditorView, keymap, placeholder } from "@codemirror/view";
 import type { Signal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
-import { complete } from "./completion.ts";
+import { completeInfluxql } from "./completion.ts";
 import { recentQueries } from "./history.ts";
 import { tokensOf } from "./statement.ts";
 
@@ -124,7 +124,7 @@ export function Editor({ text, errorAt, onRun }: Props) {
       [theme, colours, error, ownEditing, history(), EditorView.lineWrapping],
       // Cursor movement and deletion are left to the browser; CodeMirror's keymap would add 10 kB.
       keymap.of([...keys, ...historyKeymap]),
-      autocompletion({ override: [complete], icons: false }),
+      autocompletion({ override: [completeInfluxql], icons: false }),
       placeholder("SELECT mean(usage) FROM cpu WHERE $range GROUP BY time($step), host"),
       EditorView.contentAttributes.of({ "aria-label": "Query" }),
       EditorView.updateListener.of(

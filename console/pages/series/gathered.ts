@@ -1,32 +1,32 @@
 /** Accumulates the chunks of a query result, up to the amount that a page can display. */
-import type { Result, Series, Value } from "../../api/series-answers.ts";
+import type { StatementResult, Series, SeriesValue } from "../../api/series-answers.ts";
 
 export const SERIES_MAX = 50;
 export const ROWS_MAX = 100_000;
 const POINTS_MAX = 1000;
 
-export interface Rows extends Series {
-  readonly values: (readonly Value[])[];
+export interface SeriesRows extends Series {
+  readonly values: (readonly SeriesValue[])[];
 }
 
-export interface Streamed {
+export interface LiveUpdateOptions {
   /** Rows older than this time are discarded. */
   readonly from: number;
   readonly hasWindows: boolean;
 }
 
-export class Gathered {
-  readonly #series = new Map<string, Rows>();
+export class ResultAccumulator {
+  readonly #series = new Map<string, SeriesRows>();
   readonly messages = new Set<string>();
   rows = 0;
   /** The limit that truncated the result, if any. */
   cut: "series" | "rows" | undefined;
 
-  get series(): Rows[] {
+  get series(): SeriesRows[] {
     return [...this.#series.values()];
   }
 
-  add(result: Result): void {
+  add(result: StatementResult): void {
     for (const part of this.#partsOf(result)) {
       const taken = part.values.slice(0, ROWS_MAX - this.rows);
       if (taken.length < part.values.length) this.cut = "rows";
@@ -39,7 +39,7 @@ export class Gathered {
    * Merges a result from a live query. A repeated time window replaces its earlier row, whereas raw
    * points may share a timestamp.
    */
-  update(result: Result, { from, hasWindows }: Streamed): void {
+  update(result: StatementResult, { from, hasWindows }: LiveUpdateOptions): void {
     for (const { into, values } of this.#partsOf(result)) {
       const replaced = new Set(hasWindows ? values.map(([time]) => time) : []);
       const all = [...into.values.filter(([time]) => !replaced.has(time)), ...values]
@@ -52,7 +52,7 @@ export class Gathered {
     }
   }
 
-  *#partsOf({ statement_id: statement = 0, series = [], messages = [] }: Result) {
+  *#partsOf({ statement_id: statement = 0, series = [], messages = [] }: StatementResult) {
     for (const { text } of messages) this.messages.add(text);
     for (const { values = [], ...head } of series) {
       const key = JSON.stringify([statement, head.name, head.tags, head.columns]);
@@ -66,25 +66,25 @@ export class Gathered {
   }
 }
 
-export function nameOf({ name, tags = {} }: Series): string {
+export function seriesLabel({ name, tags = {} }: Series): string {
   return [name, ...Object.entries(tags).map(([key, value]) => `${key}=${value}`)]
     .filter(Boolean)
     .join(" ");
 }
 
 /** Returns a chart line for each numeric column of each series. */
-export function linesOf(all: readonly Rows[]) {
+export function chartLinesOf(all: readonly SeriesRows[]) {
   const timed = all.filter(({ columns }) => columns[0] === "time");
   const lines = timed.flatMap((series) => {
     const rows = series.values.toSorted((a, b) => Number(a[0]) - Number(b[0]));
     return series.columns.flatMap((column, at) => {
       if (at === 0 || !rows.some((row) => typeof row[at] === "number")) return [];
-      const points = thinned(
+      const points = downsample(
         rows.map((row) => [Number(row[0]), typeof row[at] === "number" ? row[at] : null]),
       );
       return [
         {
-          label: `${nameOf(series)} ${column}`,
+          label: `${seriesLabel(series)} ${column}`,
           times: points.map(([time]) => time),
           values: points.map(([, value]) => value),
         },
@@ -97,7 +97,7 @@ export function linesOf(all: readonly Rows[]) {
 type Point = readonly [time: number, value: number | null];
 
 /** Downsamples points to the minimum and maximum of each interval, which preserves spikes. */
-function thinned(points: readonly Point[]): readonly Point[] {
+function downsample(points: readonly Point[]): readonly Point[] {
   if (points.length <= POINTS_MAX) return points;
   const length = Math.ceil(points.length / (POINTS_MAX / 2));
   return Array.from({ length: Math.ceil(points.length / length) }, (_, at) => {

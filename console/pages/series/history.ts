@@ -3,22 +3,22 @@ import { session } from "../../state/session.ts";
 
 const KEPT = 200;
 
-function place(): string {
+function storageKey(): string {
   return `cronosdb queries ${session.value?.user} ${location.pathname}`;
 }
 
 export function recentQueries(): string[] {
   try {
-    return JSON.parse(localStorage.getItem(place()) ?? "[]") as string[];
+    return JSON.parse(localStorage.getItem(storageKey()) ?? "[]") as string[];
   } catch {
     return [];
   }
 }
 
-export function remember(text: string): void {
+export function addRecentQuery(text: string): void {
   try {
     localStorage.setItem(
-      place(),
+      storageKey(),
       JSON.stringify([...new Set([text, ...recentQueries()])].slice(0, KEPT)),
     );
   } catch {

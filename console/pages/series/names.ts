@@ -1,28 +1,28 @@
 /** Looks up measurements, keys and tag values. Each query has a limit, as there may be millions. */
-import { rows } from "../../api/influxql.ts";
-import { containing, identifier } from "../../text/quoting.ts";
-import { keywords } from "./statement.ts";
+import { queryRows } from "../../api/influxql.ts";
+import { substringRegex, quoteIdentifier } from "../../text/quoting.ts";
+import { influxqlKeywords } from "./statement.ts";
 
 export const NAMES_MAX = 50;
 
-export interface Key {
+export interface MeasurementKey {
   readonly name: string;
   /** "tag", or the type of a field. */
   readonly type: string;
 }
 
-interface Place {
+interface LookupOptions {
   readonly database: string | undefined;
   readonly signal?: AbortSignal;
 }
 
 /** Returns a name as an InfluxQL identifier, quoted only if necessary. */
-export function written(name: string): string {
+export function quoteIfNeeded(name: string): string {
   const isPlain =
     /^[a-z_][a-z\d_]*$/.test(name) &&
-    !keywords.includes(name.toUpperCase()) &&
+    !influxqlKeywords.includes(name.toUpperCase()) &&
     !reserved.includes(name);
-  return isPlain ? name : identifier(name);
+  return isPlain ? name : quoteIdentifier(name);
 }
 
 /** Keywords that need quoting but are too rare to suggest in autocompletion. */
@@ -31,20 +31,23 @@ const reserved = (
   "shard shards stats subscription subscriptions true write"
 ).split(" ");
 
-export async function measurements(
-  place: Place,
+export async function listMeasurements(
+  place: LookupOptions,
   part: string,
   limit = NAMES_MAX,
 ): Promise<string[]> {
-  const which = part === "" ? "" : `WITH MEASUREMENT =~ ${containing(part)}`;
+  const which = part === "" ? "" : `WITH MEASUREMENT =~ ${substringRegex(part)}`;
   const text = `SHOW MEASUREMENTS ${which} LIMIT ${limit}`;
-  return (await rows<{ name: string }>({ ...place, text })).map(({ name }) => name);
+  return (await queryRows<{ name: string }>({ ...place, text })).map(({ name }) => name);
 }
 
-export async function keysOf(place: Place, measurement: string): Promise<Key[]> {
-  const from = `FROM ${identifier(measurement)} LIMIT ${NAMES_MAX * 4}`;
+export async function listMeasurementKeys(
+  place: LookupOptions,
+  measurement: string,
+): Promise<MeasurementKey[]> {
+  const from = `FROM ${quoteIdentifier(measurement)} LIMIT ${NAMES_MAX * 4}`;
   const text = `SHOW FIELD KEYS ${from}; SHOW TAG KEYS ${from}`;
-  const all = await rows<{ fieldKey?: string; fieldType?: string; tagKey?: string }>({
+  const all = await queryRows<{ fieldKey?: string; fieldType?: string; tagKey?: string }>({
     ...place,
     text,
   });
@@ -54,8 +57,12 @@ export async function keysOf(place: Place, measurement: string): Promise<Key[]> 
   }));
 }
 
-export async function tagValues(place: Place, measurement: string, key: string): Promise<string[]> {
-  const which = `FROM ${identifier(measurement)} WITH KEY = ${identifier(key)}`;
+export async function listTagValues(
+  place: LookupOptions,
+  measurement: string,
+  key: string,
+): Promise<string[]> {
+  const which = `FROM ${quoteIdentifier(measurement)} WITH KEY = ${quoteIdentifier(key)}`;
   const text = `SHOW TAG VALUES ${which} LIMIT ${NAMES_MAX}`;
-  return (await rows<{ value: string }>({ ...place, text })).map(({ value }) => value);
+  return (await queryRows<{ value: string }>({ ...place, text })).map(({ value }) => value);
 }

@@ -1,18 +1,18 @@
 /** Runs the editor's query. Starting a new run cancels the previous run. */
 import { signal } from "@preact/signals";
-import { results } from "../../api/influxql.ts";
-import type { Result } from "../../api/series-answers.ts";
+import { queryResults } from "../../api/influxql.ts";
+import type { StatementResult } from "../../api/series-answers.ts";
 import { ApiError, toApiError } from "../../api/request.ts";
-import { Gathered } from "./gathered.ts";
-import type { Streamed } from "./gathered.ts";
+import { ResultAccumulator } from "./gathered.ts";
+import type { LiveUpdateOptions } from "./gathered.ts";
 import { errorPosition } from "./statement.ts";
-import type { Expanded } from "./statement.ts";
+import type { ExpandedQuery } from "./statement.ts";
 
-export interface Outcome {
+export interface QueryOutcome {
   /**
    * The last successful result. It is kept while the next run is in progress and if that run fails.
    */
-  readonly answer?: Gathered | undefined;
+  readonly answer?: ResultAccumulator | undefined;
   /** The bounds of the time range that the result covers. */
   readonly ends?: readonly number[] | undefined;
   readonly tookMs?: number | undefined;
@@ -22,7 +22,7 @@ export interface Outcome {
 }
 
 export class QueryRun {
-  readonly outcome = signal<Outcome>({});
+  readonly outcome = signal<QueryOutcome>({});
   #running: AbortController | undefined;
 
   stop(): void {
@@ -30,16 +30,16 @@ export class QueryRun {
     this.outcome.value = { ...this.outcome.peek(), isRunning: false };
   }
 
-  async start(query: Expanded, database: string | undefined, ends: number[]): Promise<void> {
+  async start(query: ExpandedQuery, database: string | undefined, ends: number[]): Promise<void> {
     this.#running?.abort();
     const { signal: ended } = (this.#running = new AbortController());
     const { answer: oldAnswer, ends: oldEnds, tookMs } = this.outcome.peek();
     const old = { answer: oldAnswer, ends: oldEnds, tookMs };
     this.outcome.value = { ...old, isRunning: true };
-    const answer = new Gathered();
+    const answer = new ResultAccumulator();
     const began = performance.now();
     try {
-      for await (const result of results({ text: query.text, database, signal: ended })) {
+      for await (const result of queryResults({ text: query.text, database, signal: ended })) {
         answer.add(result);
         if (answer.cut !== undefined) break;
       }
@@ -52,8 +52,11 @@ export class QueryRun {
   }
 
   /** Merges results from a live query into the current outcome. */
-  update(sent: readonly Result[], streamed: Streamed & Pick<Outcome, "ends">): void {
-    const { answer = new Gathered(), tookMs } = this.outcome.peek();
+  update(
+    sent: readonly StatementResult[],
+    streamed: LiveUpdateOptions & Pick<QueryOutcome, "ends">,
+  ): void {
+    const { answer = new ResultAccumulator(), tookMs } = this.outcome.peek();
     for (const result of sent) answer.update(result, streamed);
     const failure = sent.find(({ error }) => error !== undefined)?.error;
     const error = failure && { error: new ApiError("", failure) };

@@ -2,23 +2,25 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { open } from "../../../src/engine/open/open.ts";
 import { SeededRandom } from "../../../src/ports/seeded-random.ts";
-import { containing, identifier, literal } from "../../text/quoting.ts";
-import { Gathered, linesOf, SERIES_MAX } from "./gathered.ts";
+import { substringRegex, quoteIdentifier, quoteLiteral } from "../../text/quoting.ts";
+import { ResultAccumulator, chartLinesOf, SERIES_MAX } from "./gathered.ts";
 import {
   errorPosition,
-  expand,
+  expandVariables,
   hasSecret,
   isDestructive,
-  isOnlyReading,
-  rangeEnds,
-  stepOf,
+  isReadOnlyQuery,
+  timeRangeBounds,
+  chooseStepInterval,
   tokensOf,
 } from "./statement.ts";
 import { seeds } from "../../../test/support/torture.ts";
 
 test("only a single read-only statement may run from a link", () => {
   assert.ok(
-    ["select v from m;", " SHOW MEASUREMENTS", "EXPLAIN SELECT a / 2 FROM m"].every(isOnlyReading),
+    ["select v from m;", " SHOW MEASUREMENTS", "EXPLAIN SELECT a / 2 FROM m"].every(
+      isReadOnlyQuery,
+    ),
   );
   const changing = [
     "DROP DATABASE d",
@@ -27,7 +29,7 @@ test("only a single read-only statement may run from a link", () => {
     "SELECT v FROM /'/; DROP DATABASE d --'",
     "/* SELECT */ DELETE FROM m",
   ];
-  assert.deepEqual(changing.filter(isOnlyReading), []);
+  assert.deepEqual(changing.filter(isReadOnlyQuery), []);
   assert.deepEqual(
     ["SHOW USERS; drop user a", "SELECT \"drop\" FROM m WHERE a = 'delete'"].map(isDestructive),
     [true, false],
@@ -37,7 +39,7 @@ test("only a single read-only statement may run from a link", () => {
 
 test("variables are replaced outside strings, and error positions map back to the input", () => {
   const typed = "SELECT '$range' FROM m WHERE $range\nGROUP BY time($step) LIMTI 5";
-  const query = expand(
+  const query = expandVariables(
     typed,
     new Map([
       ["$range", "time > 1234567890ms"],
@@ -52,7 +54,10 @@ test("variables are replaced outside strings, and error positions map back to th
     errorPosition("found LIMTI, expected ; at line 2, char 19", query),
     typed.indexOf("LIMTI"),
   );
-  assert.deepEqual([stepOf(3_600_000, 400), stepOf(7 * 864e5, 400)], ["10s", "30m"]);
+  assert.deepEqual(
+    [chooseStepInterval(3_600_000, 400), chooseStepInterval(7 * 864e5, 400)],
+    ["10s", "30m"],
+  );
 });
 
 test("any name is quoted correctly, and any text can be tokenized", async (t) => {
@@ -66,10 +71,10 @@ test("any name is quoted correctly, and any text can be tokenized", async (t) =>
     const picked = Array.from({ length: 4 }, () => parts[random.below(parts.length)]);
     const name = `m${picked.join("")}${seed}`;
     await series.write([{ measurement: name, tags: { t: name }, fields: { v: seed } }]);
-    const text = `SELECT v FROM ${identifier(name)} WHERE t = ${literal(name)}`;
-    const [found] = await series.query(expand(text, new Map([["$step", "1m"]])).text);
+    const text = `SELECT v FROM ${quoteIdentifier(name)} WHERE t = ${quoteLiteral(name)}`;
+    const [found] = await series.query(expandVariables(text, new Map([["$step", "1m"]])).text);
     const [listed] = await series.query(
-      `SHOW MEASUREMENTS WITH MEASUREMENT =~ ${containing(name)}`,
+      `SHOW MEASUREMENTS WITH MEASUREMENT =~ ${substringRegex(name)}`,
     );
     assert.deepEqual(
       [found?.rows[0]?.["v"], listed?.rows[0]?.["name"]],
@@ -84,7 +89,7 @@ test("any name is quoted correctly, and any text can be tokenized", async (t) =>
 });
 
 test("a result is assembled from chunks and truncated after 50 series", () => {
-  const answer = new Gathered();
+  const answer = new ResultAccumulator();
   const part = (host: number, time: number) => ({
     series: [
       { name: "m", tags: { host: `${host}` }, columns: ["time", "v"], values: [[time, time]] },
@@ -108,7 +113,7 @@ test("a result is assembled from chunks and truncated after 50 series", () => {
     },
     { from: 2, hasWindows: true },
   );
-  assert.deepEqual(linesOf(answer.series)[0], {
+  assert.deepEqual(chartLinesOf(answer.series)[0], {
     label: "m host=0 v",
     times: [2, 3],
     values: [9, 3],
@@ -126,7 +131,7 @@ test("a line is downsampled to 1,000 points and keeps its spikes", () => {
     time === 31_337 ? 99 : time % 2,
     "text",
   ]);
-  const lines = linesOf([{ columns: ["time", "v", "s"], values }]);
+  const lines = chartLinesOf([{ columns: ["time", "v", "s"], values }]);
   assert.deepEqual(
     lines.map((line) => [line.times.length <= 1000, line.values.includes(99)]),
     [[true, true]],
@@ -146,5 +151,8 @@ test("a relative time range ends now, wherever its last point is", () => {
     ["a = 'time > now() - 1h' -- $range", []],
   ] as const;
   for (const [where, ends] of cases)
-    assert.deepEqual(rangeEnds(`SELECT v FROM m WHERE ${where}`, { from: 5, to: 7, now }), ends);
+    assert.deepEqual(
+      timeRangeBounds(`SELECT v FROM m WHERE ${where}`, { from: 5, to: 7, now }),
+      ends,
+    );
 });

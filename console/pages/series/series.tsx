@@ -4,41 +4,48 @@
  */
 import { useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
-import { stream } from "../../api/influxql.ts";
-import type { Result } from "../../api/series-answers.ts";
+import { streamQuery } from "../../api/influxql.ts";
+import type { StatementResult } from "../../api/series-answers.ts";
 import { serverUrl } from "../../api/request.ts";
 import { Button, Select } from "../../parts/button.tsx";
-import { Dialog, open } from "../../parts/dialog.tsx";
-import { Code, Empty, Head, Problem } from "../../parts/layout.tsx";
-import { address, go, here, param, replace } from "../../state/address.ts";
+import { Dialog, openDialog } from "../../parts/dialog.tsx";
+import { Code, EmptyState, PageHeading, ErrorMessage } from "../../parts/layout.tsx";
+import { currentUrl, navigate, currentUrlWith, urlParam, replaceUrl } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
-import { changed } from "../../state/poll.ts";
-import { maySeries } from "../../state/session.ts";
+import { refreshAfterMutation } from "../../state/poll.ts";
+import { hasSeriesAccess } from "../../state/session.ts";
 import { useStream } from "../../state/stream.ts";
-import { chosenSpan, copyLink, TimeRange } from "../events/time-range.tsx";
-import { QueryAnswer } from "./answer.tsx";
+import { selectedTimeRange, copyLink, TimeRange } from "../events/time-range.tsx";
+import { QueryResultView } from "./answer.tsx";
 import { Editor } from "./editor.tsx";
-import { remember } from "./history.ts";
+import { addRecentQuery } from "./history.ts";
 import { QueryRun } from "./query-run.ts";
-import { expand, hasSecret, isDestructive, isOnlyReading, rangeEnds, stepOf } from "./statement.ts";
-import type { Expanded } from "./statement.ts";
-import { Recent, Tree } from "./tree.tsx";
+import {
+  expandVariables,
+  hasSecret,
+  isDestructive,
+  isReadOnlyQuery,
+  timeRangeBounds,
+  chooseStepInterval,
+} from "./statement.ts";
+import type { ExpandedQuery } from "./statement.ts";
+import { RecentQueries, MeasurementTree } from "./tree.tsx";
 import { useDatabases } from "./databases.ts";
 
 const HOUR_MS = 3_600_000;
 
 function span(): { readonly from: number; readonly to: number } {
-  const { to = now(), from = to - HOUR_MS } = chosenSpan();
+  const { to = now(), from = to - HOUR_MS } = selectedTimeRange();
   return { from, to };
 }
 
 function step(): string {
   const { from, to } = span();
-  return stepOf(to - from, Math.min(innerWidth / 3, 1000));
+  return chooseStepInterval(to - from, Math.min(innerWidth / 3, 1000));
 }
 
 function endsOf(text: string): number[] {
-  return rangeEnds(text, { ...span(), now: now() });
+  return timeRangeBounds(text, { ...span(), now: now() });
 }
 
 function streamedOf(text: string) {
@@ -48,10 +55,10 @@ function streamedOf(text: string) {
 }
 
 /** Expands $range and $step. Live queries set `isOpenEnded` to omit the upper time bound. */
-function expanded(text: string, isOpenEnded = false): Expanded {
+function expanded(text: string, isOpenEnded = false): ExpandedQuery {
   const { from, to } = span();
   const range = isOpenEnded ? `time >= ${from}ms` : `(time >= ${from}ms AND time < ${to}ms)`;
-  return expand(
+  return expandVariables(
     text,
     new Map([
       ["$range", range],
@@ -62,33 +69,33 @@ function expanded(text: string, isOpenEnded = false): Expanded {
 
 /** Manages the editor's text and the execution of its query. */
 function useQuery(database: string | undefined) {
-  const linked = new URLSearchParams(address.value.hash.slice(1)).get("q") ?? "";
+  const linked = new URLSearchParams(currentUrl.value.hash.slice(1)).get("q") ?? "";
   const text = useSignal(linked);
   const run = useMemo(() => new QueryRun(), []);
   const start = (typed: string) => run.start(expanded(typed), database, endsOf(typed));
   useEffect(() => void (text.value = linked), [linked]);
   useEffect(() => {
-    if (isOnlyReading(linked)) void start(linked);
+    if (isReadOnlyQuery(linked)) void start(linked);
     return () => run.stop();
-  }, [linked, database, param("from"), param("to")]);
+  }, [linked, database, urlParam("from"), urlParam("to")]);
   const submit = (typed: string): void => {
     text.value = typed;
     if (typed.trim() === "") return;
-    if (!hasSecret(typed)) remember(typed);
+    if (!hasSecret(typed)) addRecentQuery(typed);
     const change = async (): Promise<string> => {
       await start(typed);
-      changed();
+      refreshAfterMutation();
       return "";
     };
     if (isDestructive(typed)) {
-      open(
+      openDialog(
         <Dialog title="This deletes data" action="Run it" isDanger onSubmit={change}>
           <Code>{typed}</Code>
         </Dialog>,
       );
-    } else if (!isOnlyReading(typed)) void change();
+    } else if (!isReadOnlyQuery(typed)) void change();
     else if (typed === linked || hasSecret(typed)) void start(typed);
-    else go(`${here({}).split("#")[0]}#${new URLSearchParams({ q: typed })}`);
+    else navigate(`${currentUrlWith({}).split("#")[0]}#${new URLSearchParams({ q: typed })}`);
   };
   return { linked, text, run, submit, start };
 }
@@ -96,41 +103,48 @@ function useQuery(database: string | undefined) {
 export function SeriesPage() {
   const poll = useDatabases();
   const names = poll.value ?? [];
-  const database = param("db");
+  const database = urlParam("db");
   useEffect(
     () =>
-      void (database === undefined && names[0] !== undefined && replace(here({ db: names[0] }))),
+      void (
+        database === undefined &&
+        names[0] !== undefined &&
+        replaceUrl(currentUrlWith({ db: names[0] }))
+      ),
     [database, names[0]],
   );
   const { linked, text, run, submit, start } = useQuery(database);
   const outcome = run.outcome.value;
-  const isLive = param("live") !== undefined && isOnlyReading(linked) && param("to") === undefined;
-  const live = useStream<Result>(JSON.stringify([linked, database, step()]), {
+  const isLive =
+    urlParam("live") !== undefined && isReadOnlyQuery(linked) && urlParam("to") === undefined;
+  const live = useStream<StatementResult>(JSON.stringify([linked, database, step()]), {
     open:
       isLive && outcome.answer
-        ? (signal) => stream({ text: expanded(linked, true).text, database, signal })
+        ? (signal) => streamQuery({ text: expanded(linked, true).text, database, signal })
         : undefined,
     take: (sent) => run.update(sent, streamedOf(linked)),
   });
   const options = [
-    ...new Set([...names, ...(maySeries("admin") ? ["_server"] : []), database ?? ""]),
+    ...new Set([...names, ...(hasSeriesAccess("admin") ? ["_server"] : []), database ?? ""]),
   ].map((name) => [name, name || "No database"] as const);
   const liveEnds = isLive ? () => endsOf(linked) : undefined;
   const error = outcome.error ?? live.error ?? poll.error;
   return (
     <div class="with-side">
       <div>
-        <Head title="Time series">
+        <PageHeading title="Time series">
           <TimeRange unset="Last hour" />
           <span class="dim">steps of {step()}</span>
           <Button
             isPressed={isLive}
-            onClick={() => replace(here({ live: isLive ? undefined : 1, to: undefined }))}
+            onClick={() =>
+              replaceUrl(currentUrlWith({ live: isLive ? undefined : 1, to: undefined }))
+            }
           >
             Live
           </Button>
           <Button
-            onClick={() => isOnlyReading(text.value) && start(`EXPLAIN ANALYZE ${text.value}`)}
+            onClick={() => isReadOnlyQuery(text.value) && start(`EXPLAIN ANALYZE ${text.value}`)}
           >
             Explain
           </Button>
@@ -139,11 +153,11 @@ export function SeriesPage() {
           <Button kind="primary" onClick={() => submit(text.value)}>
             Run <span aria-hidden="true">Ctrl ↵</span>
           </Button>
-        </Head>
+        </PageHeading>
         <Editor text={text} errorAt={outcome.errorAt} onRun={() => submit(text.value)} />
-        {error && <Problem error={error} />}
+        {error && <ErrorMessage error={error} />}
         {outcome.answer ? (
-          <QueryAnswer answer={outcome.answer} outcome={outcome} liveEnds={liveEnds} />
+          <QueryResultView answer={outcome.answer} outcome={outcome} liveEnds={liveEnds} />
         ) : (
           !error && <FirstSteps isEmpty={poll.value?.length === 0} />
         )}
@@ -153,10 +167,12 @@ export function SeriesPage() {
           label="Database"
           options={options}
           value={database ?? ""}
-          onChange={(db) => replace(here({ db }))}
+          onChange={(db) => replaceUrl(currentUrlWith({ db }))}
         />
-        {database !== undefined && <Tree key={database} database={database} onQuery={submit} />}
-        <Recent onQuery={submit} />
+        {database !== undefined && (
+          <MeasurementTree key={database} database={database} onQuery={submit} />
+        )}
+        <RecentQueries onQuery={submit} />
       </aside>
     </div>
   );
@@ -165,15 +181,15 @@ export function SeriesPage() {
 function FirstSteps({ isEmpty }: { readonly isEmpty: boolean }) {
   if (!isEmpty)
     return (
-      <Empty>
+      <EmptyState>
         Open a measurement and choose a field, or write a query. $range is the time range above, and
         $step an interval that fits it.
-      </Empty>
+      </EmptyState>
     );
   return (
-    <Empty>
+    <EmptyState>
       <p>There is no database yet. Run CREATE DATABASE home here, then write a point:</p>
       <Code>{`curl '${serverUrl("/write?db=home")}' -d 'climate,room=hall temp=21.5'`}</Code>
-    </Empty>
+    </EmptyState>
   );
 }

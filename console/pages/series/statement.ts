@@ -3,7 +3,7 @@
  */
 import { parseDuration } from "../../text/typed-times.ts";
 
-export const keywords = (
+export const influxqlKeywords = (
   "ALL ALTER AND AS ASC BEGIN BY CARDINALITY CONTINUOUS CREATE DATABASE DATABASES DEFAULT DELETE " +
   "DESC DISTINCT DROP DURATION END EXACT EXPLAIN ANALYZE FIELD FILL FROM GRANT GROUP HAVING IN " +
   "INTO JOIN KEY KEYS KILL LIMIT MEASUREMENT MEASUREMENTS OFFSET ON OR ORDER POLICIES POLICY " +
@@ -11,7 +11,7 @@ export const keywords = (
   "TO USER USERS VALUES WHERE WITH"
 ).split(" ");
 
-export const functions = (
+export const influxqlFunctions = (
   "bottom count cumulative_sum derivative difference distinct elapsed first integral last max " +
   "mean median min mode moving_average non_negative_derivative non_negative_difference now " +
   "percentile sample spread stddev sum time top tz"
@@ -39,7 +39,7 @@ export interface Token {
 export function tokensOf(text: string): Token[] {
   return Array.from(text.matchAll(tokens), (match) => {
     const kind = kinds.find((_, at) => match[at + 1] !== undefined) ?? "sign";
-    const isKeyword = kind === "word" && keywords.includes(match[0].toUpperCase());
+    const isKeyword = kind === "word" && influxqlKeywords.includes(match[0].toUpperCase());
     return { kind: isKeyword ? "keyword" : kind, text: match[0], from: match.index };
   });
 }
@@ -49,7 +49,7 @@ export function tokensOf(text: string): Token[] {
  * automatically. It checks raw text, not tokens: if this tokenizer differed from the server's, a
  * statement could hide in an apparent string.
  */
-export function isOnlyReading(text: string): boolean {
+export function isReadOnlyQuery(text: string): boolean {
   return /^\s*(?:SELECT|SHOW|EXPLAIN)\b[^;]*;?\s*$/i.test(text) && !/INTO\b/i.test(text);
 }
 
@@ -69,7 +69,7 @@ const steps = "1s 2s 5s 10s 15s 30s 1m 2m 5m 10m 15m 30m 1h 2h 3h 6h 12h 1d 2d 7
 );
 
 /** Returns the shortest round interval that yields at most `points` points. */
-export function stepOf(spanMs: number, points: number): string {
+export function chooseStepInterval(spanMs: number, points: number): string {
   return steps.find((step) => spanMs / (parseDuration(step) ?? 0) <= points) ?? "365d";
 }
 
@@ -77,7 +77,7 @@ export function stepOf(spanMs: number, points: number): string {
  * Returns the bounds of a query's relative time range, taken from `$range` or from conditions such
  * as `time > now() - 1h`. Without an upper bound, the range ends now.
  */
-export function rangeEnds(
+export function timeRangeBounds(
   typed: string,
   { from, to, now }: { readonly from: number; readonly to: number; readonly now: number },
 ): number[] {
@@ -114,14 +114,14 @@ function shifted(time: number, terms: string): number | undefined {
   return sum;
 }
 
-export interface Expanded {
+export interface ExpandedQuery {
   readonly text: string;
   /** Maps a position in the expanded text to the position in the user's text. */
   readonly typedAt: (position: number) => number;
 }
 
 /** Replaces variables such as `$range` and `$step` with their values. */
-export function expand(typed: string, values: ReadonlyMap<string, string>): Expanded {
+export function expandVariables(typed: string, values: ReadonlyMap<string, string>): ExpandedQuery {
   let text = "";
   let done = 0;
   const marks: (readonly [expanded: number, typed: number])[] = [[0, 0]];
@@ -141,7 +141,10 @@ export function expand(typed: string, values: ReadonlyMap<string, string>): Expa
 }
 
 /** Returns the position in the user's text that a server error refers to, if it names one. */
-export function errorPosition(message: string, { text, typedAt }: Expanded): number | undefined {
+export function errorPosition(
+  message: string,
+  { text, typedAt }: ExpandedQuery,
+): number | undefined {
   const [, line, character] = /at line (\d+), char (\d+)/.exec(message) ?? [];
   if (line === undefined) return undefined;
   const before = text.split("\n").slice(0, Number(line) - 1);

@@ -1,13 +1,13 @@
 /** The sidebar that lists a database's measurements, their fields and tags, and recent queries. */
 import { useSignal } from "@preact/signals";
 import { Button } from "../../parts/button.tsx";
-import { Filter } from "../../parts/fields.tsx";
-import { Loaded } from "../../parts/layout.tsx";
-import { param } from "../../state/address.ts";
+import { FilterInput } from "../../parts/fields.tsx";
+import { PollResult } from "../../parts/layout.tsx";
+import { urlParam } from "../../state/address.ts";
 import { usePoll } from "../../state/poll.ts";
 import { recentQueries } from "./history.ts";
-import { keysOf, measurements, NAMES_MAX, written } from "./names.ts";
-import type { Key } from "./names.ts";
+import { listMeasurementKeys, listMeasurements, NAMES_MAX, quoteIfNeeded } from "./names.ts";
+import type { MeasurementKey } from "./names.ts";
 
 const RECENT_SHOWN = 8;
 
@@ -16,18 +16,18 @@ interface Props {
   readonly onQuery: (text: string) => void;
 }
 
-export function Tree({ database, onQuery }: Props) {
+export function MeasurementTree({ database, onQuery }: Props) {
   const limit = useSignal(NAMES_MAX);
-  const part = param("find") ?? "";
+  const part = urlParam("find") ?? "";
   const poll = usePoll(
     ["measurements", database, part, limit.value],
-    (signal) => measurements({ database, signal }, part, limit.value + 1),
+    (signal) => listMeasurements({ database, signal }, part, limit.value + 1),
     30_000,
   );
   return (
     <>
-      <Filter label="Find a measurement" name="find" />
-      <Loaded poll={poll}>
+      <FilterInput label="Find a measurement" name="find" />
+      <PollResult poll={poll}>
         {(names) => (
           <div class="tree">
             {names.length === 0 && <p class="dim">No measurement.</p>}
@@ -41,7 +41,7 @@ export function Tree({ database, onQuery }: Props) {
             )}
           </div>
         )}
-      </Loaded>
+      </PollResult>
     </>
   );
 }
@@ -50,12 +50,12 @@ function Measurement({ name, database, onQuery }: Props & { readonly name: strin
   const isOpen = useSignal(false);
   const poll = usePoll(
     ["keys", database, name],
-    isOpen.value ? (signal) => keysOf({ database, signal }, name) : undefined,
+    isOpen.value ? (signal) => listMeasurementKeys({ database, signal }, name) : undefined,
     30_000,
   );
-  const queryOf = (key: Key): string => {
-    const field = written(key.name);
-    const from = `FROM ${written(name)}`;
+  const queryOf = (key: MeasurementKey): string => {
+    const field = quoteIfNeeded(key.name);
+    const from = `FROM ${quoteIfNeeded(name)}`;
     if (key.type === "tag") return `SHOW TAG VALUES ${from} WITH KEY = ${field} LIMIT 1000`;
     if (key.type === "string" || key.type === "boolean")
       return `SELECT ${field} ${from}\nWHERE $range\nORDER BY time DESC LIMIT 1000`;
@@ -65,7 +65,7 @@ function Measurement({ name, database, onQuery }: Props & { readonly name: strin
     <details onToggle={(event) => (isOpen.value = event.currentTarget.open)}>
       <summary>{name}</summary>
       {isOpen.value && (
-        <Loaded poll={poll}>
+        <PollResult poll={poll}>
           {(keys) =>
             keys.map((key) => (
               <Button kind="link" onClick={() => onQuery(queryOf(key))}>
@@ -73,13 +73,13 @@ function Measurement({ name, database, onQuery }: Props & { readonly name: strin
               </Button>
             ))
           }
-        </Loaded>
+        </PollResult>
       )}
     </details>
   );
 }
 
-export function Recent({ onQuery }: Pick<Props, "onQuery">) {
+export function RecentQueries({ onQuery }: Pick<Props, "onQuery">) {
   const recent = recentQueries().slice(0, RECENT_SHOWN);
   if (recent.length === 0) return null;
   return (

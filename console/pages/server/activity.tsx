@@ -1,18 +1,18 @@
 /** The activity page, which shows bulk tasks and the audit log. */
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import { taskOperations } from "../../api/tasks.ts";
 import type { Task } from "../../api/tasks.ts";
-import { Head, Section } from "../../parts/layout.tsx";
+import { PageHeading, Section } from "../../parts/layout.tsx";
 import { PagedTable } from "../../parts/paged-table.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
-import { link } from "../../state/address.ts";
+import { pageUrl } from "../../state/address.ts";
 import { usePages } from "../../state/paging.ts";
-import { useAnswer } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { changeColumns } from "./changes.tsx";
-import type { Change } from "./changes.tsx";
+import { useApiPoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
+import { auditColumns } from "./changes.tsx";
+import type { AuditEntry } from "./changes.tsx";
 import { isTaskActive, describeTask, ActiveTasks } from "./tasks.tsx";
 
 const TASKS_SHOWN = 10;
@@ -28,31 +28,31 @@ const taskColumns: readonly Column<Task>[] = [
 ];
 
 export function Activity() {
-  const tasks = useAnswer(taskOperations.list, {}, 3000).value?.jobs ?? [];
+  const tasks = useApiPoll(taskOperations.list, {}, 3000).value?.jobs ?? [];
   const ended = tasks
     .filter((task) => !isTaskActive(task))
     .sort((a, b) => b.id - a.id)
     .slice(0, TASKS_SHOWN);
   return (
     <>
-      <Head title="Activity" />
+      <PageHeading title="Activity" />
       <ActiveTasks />
       {ended.length > 0 && (
         <Section title="Recent tasks">
           <Table label="Tasks" columns={taskColumns} rows={ended} />
         </Section>
       )}
-      {may("listChanges") && <AllChanges />}
+      {hasPermission("listChanges") && <AllChanges />}
     </>
   );
 }
 
 function AllChanges() {
   const pages = usePages("changes", async (after, signal) => {
-    const { changes, next } = await call("listChanges", { after, limit: 100 }, signal);
+    const { changes, next } = await callApi("listChanges", { after, limit: 100 }, signal);
     return { items: changes, next };
   });
-  const columns = [...changeColumns, { title: "Target", cell: place }];
+  const columns = [...auditColumns, { title: "Target", cell: targetLink }];
   return (
     <Section title="Audit log">
       <PagedTable
@@ -67,10 +67,12 @@ function AllChanges() {
   );
 }
 
-function place({ topic, group, id }: Change) {
+function targetLink({ topic, group, id }: AuditEntry) {
   if (topic === undefined) return undefined;
   const page = id !== undefined ? "event" : group !== undefined ? "group" : "topic";
   return (
-    <a href={link(page, { topic, group, id })}>{[topic, group, id].filter(Boolean).join(" / ")}</a>
+    <a href={pageUrl(page, { topic, group, id })}>
+      {[topic, group, id].filter(Boolean).join(" / ")}
+    </a>
   );
 }

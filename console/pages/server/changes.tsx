@@ -1,14 +1,14 @@
 /** Renders entries of the audit log. */
-import type { Answer } from "../../api/call.ts";
+import type { ApiResponse } from "../../api/call.ts";
 import { Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
-import { useAnswer } from "../../state/poll.ts";
+import { useApiPoll } from "../../state/poll.ts";
 
-export type Change = Answer<"listChanges">["changes"][number];
+export type AuditEntry = ApiResponse<"listChanges">["changes"][number];
 
-export const changeColumns: readonly Column<Change>[] = [
+export const auditColumns: readonly Column<AuditEntry>[] = [
   { title: "Time", cell: ({ time }) => <Time at={time} /> },
   { title: "User", cell: ({ user }) => user },
   {
@@ -23,16 +23,16 @@ export const changeColumns: readonly Column<Change>[] = [
 ];
 
 /** Shows the latest audit entries of a topic, group or event, if there are any. */
-export function Changes(of: {
+export function RecentAuditEntries(of: {
   readonly topic: string;
   readonly group?: string;
   readonly id?: string;
 }) {
-  const changes = useAnswer("listChanges", { ...of, limit: 10 }, 10_000).value?.changes ?? [];
+  const changes = useApiPoll("listChanges", { ...of, limit: 10 }, 10_000).value?.changes ?? [];
   if (changes.length === 0) return null;
   return (
     <Section title="Changes">
-      <Table label="Changes" columns={changeColumns} rows={changes} />
+      <Table label="Changes" columns={auditColumns} rows={changes} />
     </Section>
   );
 }

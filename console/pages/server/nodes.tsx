@@ -1,42 +1,42 @@
 /** The nodes page, which shows this server and the other nodes of its cluster. */
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import type { Cluster, Shards } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
-import { Dialog, open } from "../../parts/dialog.tsx";
-import { Empty, Facts, Head, Loaded, Section } from "../../parts/layout.tsx";
+import { Dialog, openDialog } from "../../parts/dialog.tsx";
+import { EmptyState, PropertyList, PageHeading, PollResult, Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { useAnswer } from "../../state/poll.ts";
-import { may, session } from "../../state/session.ts";
-import { count, duration } from "../../text/figures.ts";
-import { ServerFacts } from "./server-facts.tsx";
+import { useApiPoll } from "../../state/poll.ts";
+import { hasPermission, session } from "../../state/session.ts";
+import { formatCount, formatDuration } from "../../text/figures.ts";
+import { ServerHealth } from "./server-facts.tsx";
 import { ShardTable } from "./shards.tsx";
 
 type Node = Cluster["nodes"][number];
 
 export function Nodes() {
-  const poll = useAnswer("getServer", {}, 10_000);
-  const nodes = useAnswer("getCluster", {}).value?.nodes ?? [];
-  const status = useAnswer("getShards", {}, 5_000).value;
+  const poll = useApiPoll("getServer", {}, 10_000);
+  const nodes = useApiPoll("getCluster", {}).value?.nodes ?? [];
+  const status = useApiPoll("getShards", {}, 5_000).value;
   return (
     <>
-      <Head
+      <PageHeading
         title={nodes.length > 1 ? `${nodes.length} nodes` : (session.value?.node ?? "")}
         name="Nodes"
       >
-        {may("reloadSettings") && (
-          <Button onClick={() => open(<Reload />)}>Reload settings…</Button>
+        {hasPermission("reloadSettings") && (
+          <Button onClick={() => openDialog(<Reload />)}>Reload settings…</Button>
         )}
-      </Head>
+      </PageHeading>
       {nodes.length > 1 && <NodeTable nodes={nodes} status={status} />}
       <ShardTable status={status} />
       <div class="columns">
-        <ServerFacts title="Machine" />
-        <Loaded poll={poll}>
+        <ServerHealth title="Machine" />
+        <PollResult poll={poll}>
           {({ version, node, dataDir, addresses, settings }) => (
             <div>
               <Section title="Server">
-                <Facts
+                <PropertyList
                   facts={[
                     ["Node", node],
                     ["Version", version],
@@ -49,9 +49,9 @@ export function Nodes() {
               </Section>
               <Section title="Non-default settings">
                 {Object.keys(settings).length === 0 ? (
-                  <Empty>None.</Empty>
+                  <EmptyState>None.</EmptyState>
                 ) : (
-                  <Facts
+                  <PropertyList
                     facts={Object.entries(settings).map(([name, value]) => [
                       name,
                       <code>{value}</code>,
@@ -61,7 +61,7 @@ export function Nodes() {
               </Section>
             </div>
           )}
-        </Loaded>
+        </PollResult>
       </div>
     </>
   );
@@ -74,7 +74,7 @@ interface NodeTableProps {
 
 function NodeTable({ nodes, status }: NodeTableProps) {
   const { shards = [], zones = [], drainedNodes = [], replicas } = status ?? {};
-  const findings = useAnswer("getClusterBrokers", {}, 30_000).value?.findings ?? [];
+  const findings = useApiPoll("getClusterBrokers", {}, 30_000).value?.findings ?? [];
   const columns: readonly (Column<Node> | false)[] = [
     { title: "Node", cell: ({ name }) => <b>{name}</b> },
     {
@@ -100,14 +100,18 @@ function NodeTable({ nodes, status }: NodeTableProps) {
           .join(", "),
     },
     { title: "HTTP", kind: "wide", cell: ({ addresses }) => <code>{addresses.http}</code> },
-    { title: "Records behind", kind: "number", cell: ({ recordsBehind }) => count(recordsBehind) },
-    { title: "Time behind", kind: "number", cell: ({ lagMs }) => duration(lagMs) },
-    may("transferLeadership") && {
+    {
+      title: "Records behind",
+      kind: "number",
+      cell: ({ recordsBehind }) => formatCount(recordsBehind),
+    },
+    { title: "Time behind", kind: "number", cell: ({ lagMs }) => formatDuration(lagMs) },
+    hasPermission("transferLeadership") && {
       title: "Actions",
       kind: "action",
       cell: ({ name, role }) =>
         role === "following" && (
-          <Button kind="link" onClick={() => open(<Transfer to={name} />)}>
+          <Button kind="link" onClick={() => openDialog(<Transfer to={name} />)}>
             Make leader…
           </Button>
         ),
@@ -125,7 +129,7 @@ function NodeTable({ nodes, status }: NodeTableProps) {
 
 function Transfer({ to }: { readonly to: string }) {
   const transfer = async (): Promise<string> =>
-    `${(await call("transferLeadership", { body: { to } })).leader} is now the leader`;
+    `${(await callApi("transferLeadership", { body: { to } })).leader} is now the leader`;
   return (
     <Dialog title={`Make ${to} the leader`} action="Transfer leadership" onSubmit={transfer}>
       <p>Writes are blocked briefly, and workers reconnect.</p>
@@ -135,7 +139,7 @@ function Transfer({ to }: { readonly to: string }) {
 
 function Reload() {
   const reload = async (): Promise<string> => {
-    const { changed, needRestart } = await call("reloadSettings", {});
+    const { changed, needRestart } = await callApi("reloadSettings", {});
     const told =
       changed.map(({ setting, to }) => `${setting} is ${to}`).join(", ") ||
       "No setting has changed";

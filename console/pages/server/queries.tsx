@@ -1,21 +1,21 @@
 /** The queries page, which shows running time series queries and the lag of standing queries. */
-import type { Answer } from "../../api/call.ts";
-import { rows } from "../../api/influxql.ts";
-import type { Value } from "../../api/series-answers.ts";
+import type { ApiResponse } from "../../api/call.ts";
+import { queryRows } from "../../api/influxql.ts";
+import type { SeriesValue } from "../../api/series-answers.ts";
 import { useSignal } from "@preact/signals";
 import { Button } from "../../parts/button.tsx";
-import { Empty, Head, Loaded, Section } from "../../parts/layout.tsx";
+import { EmptyState, PageHeading, PollResult, Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { Age, None, Time } from "../../parts/time.tsx";
-import { act } from "../../state/notices.ts";
-import { useAnswer, usePoll } from "../../state/poll.ts";
-import { maySeries, session } from "../../state/session.ts";
+import { Age, NoValue, Time } from "../../parts/time.tsx";
+import { runWithNotice } from "../../state/notices.ts";
+import { useApiPoll, usePoll } from "../../state/poll.ts";
+import { hasSeriesAccess, session } from "../../state/session.ts";
 import { plural } from "../../text/figures.ts";
 
-type Query = Answer<"listQueries">["queries"][number];
+type Query = ApiResponse<"listQueries">["queries"][number];
 type Standing = Readonly<
-  Record<"kind" | "database" | "name" | "last_run" | "lag" | "error", Value>
+  Record<"kind" | "database" | "name" | "last_run" | "lag" | "error", SeriesValue>
 >;
 
 const columns: readonly Column<Query>[] = [
@@ -42,7 +42,7 @@ const standingColumns: readonly Column<Standing>[] = [
     kind: "wide",
     cell: ({ error }) =>
       error === null ? (
-        <None />
+        <NoValue />
       ) : (
         <span class="bad" title={String(error)}>
           {error}
@@ -52,17 +52,17 @@ const standingColumns: readonly Column<Standing>[] = [
 ];
 
 export function Queries() {
-  const poll = useAnswer("listQueries", {});
+  const poll = useApiPoll("listQueries", {});
   const selection = useSignal<ReadonlySet<string>>(new Set());
   const queries = poll.value?.queries ?? [];
   const chosen = queries.filter(({ id }) => selection.value.has(`${id}`));
   const end = (): Promise<void> => {
-    const work = Promise.all(chosen.map(({ id }) => rows({ text: `KILL QUERY ${id}` })));
-    return act(work, `Killed ${plural(chosen.length, "query", "queries")}`);
+    const work = Promise.all(chosen.map(({ id }) => queryRows({ text: `KILL QUERY ${id}` })));
+    return runWithNotice(work, `Killed ${plural(chosen.length, "query", "queries")}`);
   };
   return (
     <>
-      <Head
+      <PageHeading
         title={
           queries.length === 0
             ? "Queries"
@@ -75,23 +75,25 @@ export function Queries() {
             Kill {plural(chosen.length, "query", "queries")}
           </Button>
         )}
-      </Head>
-      <Loaded poll={poll}>
+      </PageHeading>
+      <PollResult poll={poll}>
         {() =>
           queries.length === 0 ? (
-            <Empty>No time series queries are running.</Empty>
+            <EmptyState>No time series queries are running.</EmptyState>
           ) : (
             <Table
               label="Running queries"
               columns={columns}
               rows={queries}
               keyOf={({ id }) => `${id}`}
-              selection={maySeries("admin") && !session.value?.readOnly ? selection : undefined}
+              selection={
+                hasSeriesAccess("admin") && !session.value?.readOnly ? selection : undefined
+              }
             />
           )
         }
-      </Loaded>
-      {maySeries("admin") && <StandingQueries />}
+      </PollResult>
+      {hasSeriesAccess("admin") && <StandingQueries />}
     </>
   );
 }
@@ -99,20 +101,20 @@ export function Queries() {
 function StandingQueries() {
   const poll = usePoll(
     "standing",
-    (signal) => rows<Standing>({ text: "SHOW STANDING QUERIES", signal }),
+    (signal) => queryRows<Standing>({ text: "SHOW STANDING QUERIES", signal }),
     5000,
   );
   return (
     <Section title="Standing queries (time series)">
-      <Loaded poll={poll}>
+      <PollResult poll={poll}>
         {(all) =>
           all.length === 0 ? (
-            <Empty>There are none.</Empty>
+            <EmptyState>There are none.</EmptyState>
           ) : (
             <Table label="Standing queries" columns={standingColumns} rows={all} />
           )
         }
-      </Loaded>
+      </PollResult>
     </Section>
   );
 }

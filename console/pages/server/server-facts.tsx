@@ -1,9 +1,9 @@
 /** Shows the server's health: disk, memory, event loop delay, connections and backups. */
-import { Facts, Loaded, Section } from "../../parts/layout.tsx";
-import { Distance } from "../../parts/time.tsx";
-import { useAnswer } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { count, duration, plural, size } from "../../text/figures.ts";
+import { PropertyList, PollResult, Section } from "../../parts/layout.tsx";
+import { RelativeTime } from "../../parts/time.tsx";
+import { useApiPoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
+import { formatCount, formatDuration, plural, formatBytes } from "../../text/figures.ts";
 
 const listeners: Readonly<Record<string, string>> = {
   grpc: "gRPC",
@@ -12,44 +12,55 @@ const listeners: Readonly<Record<string, string>> = {
   mongo: "MongoDB",
 };
 
-export function ServerFacts({ title }: { readonly title: string }) {
-  const poll = useAnswer("getServer", {}, 10_000);
-  const { value: stats } = useAnswer("getStats", {}, 10_000);
-  if (!may("getServer")) return null;
+export function ServerHealth({ title }: { readonly title: string }) {
+  const poll = useApiPoll("getServer", {}, 10_000);
+  const { value: stats } = useApiPoll("getStats", {}, 10_000);
+  if (!hasPermission("getServer")) return null;
   return (
     <Section title={title}>
-      <Loaded poll={poll}>
+      <PollResult poll={poll}>
         {({ disk, memory, eventLoopDelay: delay, logSync, connections, uptimeMs, ...backups }) => {
           const open = Object.entries(connections).filter(([, value]) => value > 0);
-          const used = stats && `${size(stats.storeBytesOnDisk + stats.logBytes)} used`;
+          const used = stats && `${formatBytes(stats.storeBytesOnDisk + stats.logBytes)} used`;
           return (
-            <Facts
+            <PropertyList
               facts={[
-                ["Disk", [used, disk && `${size(disk.freeBytes)} free`].filter(Boolean).join(", ")],
+                [
+                  "Disk",
+                  [used, disk && `${formatBytes(disk.freeBytes)} free`].filter(Boolean).join(", "),
+                ],
                 [
                   "Log",
-                  stats && `${plural(stats.logSegments, "segment")}, ${size(stats.logBytes)}`,
+                  stats &&
+                    `${plural(stats.logSegments, "segment")}, ${formatBytes(stats.logBytes)}`,
                 ],
                 [
                   "Disk sync",
-                  logSync && `${duration(logSync.p50Ms)}, p99 ${duration(logSync.p99Ms)}`,
+                  logSync &&
+                    `${formatDuration(logSync.p50Ms)}, p99 ${formatDuration(logSync.p99Ms)}`,
                 ],
-                ["Memory", `${size(memory.residentBytes)} of ${size(memory.totalBytes)}`],
-                ["Event loop delay", `${duration(delay.meanMs)}, at most ${duration(delay.maxMs)}`],
+                [
+                  "Memory",
+                  `${formatBytes(memory.residentBytes)} of ${formatBytes(memory.totalBytes)}`,
+                ],
+                [
+                  "Event loop delay",
+                  `${formatDuration(delay.meanMs)}, at most ${formatDuration(delay.maxMs)}`,
+                ],
                 [
                   "Connections",
                   open
-                    .map(([name, value]) => `${count(value)} ${listeners[name] ?? name}`)
+                    .map(([name, value]) => `${formatCount(value)} ${listeners[name] ?? name}`)
                     .join(", "),
                 ],
-                ["Last backup", backups.lastBackupAt && <Distance at={backups.lastBackupAt} />],
+                ["Last backup", backups.lastBackupAt && <RelativeTime at={backups.lastBackupAt} />],
                 ["Backup error", backups.backupFailure],
-                ["Uptime", duration(uptimeMs)],
+                ["Uptime", formatDuration(uptimeMs)],
               ]}
             />
           );
         }}
-      </Loaded>
+      </PollResult>
     </Section>
   );
 }

@@ -1,13 +1,13 @@
 /** Shows the table of shards if the database is sharded. */
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import type { Shards } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
-import { Dialog, open } from "../../parts/dialog.tsx";
+import { Dialog, openDialog } from "../../parts/dialog.tsx";
 import { Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { may } from "../../state/session.ts";
-import { count, size } from "../../text/figures.ts";
+import { hasPermission } from "../../state/session.ts";
+import { formatCount, formatBytes } from "../../text/figures.ts";
 
 type Shard = Shards["shards"][number];
 
@@ -31,14 +31,16 @@ export function ShardTable({ status }: { readonly status: Shards | undefined }) 
       title: "Slots",
       kind: "number",
       cell: ({ slots, plannedSlots }) =>
-        slots === plannedSlots ? count(slots) : `${count(slots)} → ${count(plannedSlots)}`,
+        slots === plannedSlots
+          ? formatCount(slots)
+          : `${formatCount(slots)} → ${formatCount(plannedSlots)}`,
     },
-    { title: "Keys", kind: "number", cell: ({ keys }) => keys !== undefined && count(keys) },
-    { title: "Topics", kind: "number", cell: ({ topics }) => count(topics) },
+    { title: "Keys", kind: "number", cell: ({ keys }) => keys !== undefined && formatCount(keys) },
+    { title: "Topics", kind: "number", cell: ({ topics }) => formatCount(topics) },
     {
       title: "On disk",
       kind: "number",
-      cell: ({ diskBytes }) => diskBytes !== undefined && size(diskBytes),
+      cell: ({ diskBytes }) => diskBytes !== undefined && formatBytes(diskBytes),
     },
   ];
   return (
@@ -52,14 +54,16 @@ export function ShardTable({ status }: { readonly status: Shards | undefined }) 
         ));
       })}
       <Table label="Shards" columns={columns} rows={shards} />
-      {may("addShards") && <Button onClick={() => open(<Add />)}>Add a shard…</Button>}
+      {hasPermission("addShards") && (
+        <Button onClick={() => openDialog(<Add />)}>Add a shard…</Button>
+      )}
     </Section>
   );
 }
 
 function Add() {
   const add = async (): Promise<string> => {
-    await call("addShards", { body: { count: 1 } });
+    await callApi("addShards", { body: { count: 1 } });
     return "Data is moving to the new shard";
   };
   return (

@@ -4,19 +4,19 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
-import { call } from "../../api/call.ts";
-import type { Given } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
+import type { ApiParams } from "../../api/call.ts";
 import { ApiError, toApiError } from "../../api/request.ts";
 import { taskOperations } from "../../api/tasks.ts";
 import type { Task } from "../../api/tasks.ts";
 import { Dialog } from "../../parts/dialog.tsx";
-import type { Form } from "../../parts/dialog.tsx";
-import { Field, typedNumber } from "../../parts/fields.tsx";
-import { Problem } from "../../parts/layout.tsx";
-import { count, duration, plural } from "../../text/figures.ts";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
+import { Field, parseNumberField } from "../../parts/fields.tsx";
+import { ErrorMessage } from "../../parts/layout.tsx";
+import { formatCount, formatDuration, plural } from "../../text/figures.ts";
 import { describeTask } from "./tasks.tsx";
 
-type TaskRequest = Given<typeof taskOperations.start>["body"];
+type TaskRequest = ApiParams<typeof taskOperations.start>["body"];
 
 const COUNTING_MS = 400;
 
@@ -27,7 +27,7 @@ interface Props {
   readonly noun: string;
   readonly task: TaskRequest;
   /** Returns additional request fields from the form inputs in `children`. */
-  readonly more?: (form: Form) => Partial<TaskRequest>;
+  readonly more?: (form: FormValueGetter) => Partial<TaskRequest>;
   readonly isDanger?: boolean;
   readonly children?: ComponentChildren;
 }
@@ -36,22 +36,22 @@ export function TaskDialog({ title, verb, noun, task, more, isDanger = false, ch
   const { preview, error } = usePreview(task);
   const pace = useSignal("");
   const { state, matched = 0, scanned = 0, sample = [] } = preview ?? {};
-  const start = async (form: Form): Promise<string> => {
+  const start = async (form: FormValueGetter): Promise<string> => {
     // Limit the task to the previewed matches, since the user has not confirmed any newer ones.
     const body = {
       ...task,
       ...more?.(form),
       asOf: preview?.createdAt,
       limit: matched,
-      perSecond: typedNumber("Per second", pace.value),
+      perSecond: parseNumberField("Per second", pace.value),
     };
-    const started = await call(taskOperations.start, { body });
+    const started = await callApi(taskOperations.start, { body });
     if (started.error !== undefined) throw new ApiError("", started.error);
     return describeTask(started);
   };
   const hint =
     Number(pace.value) > 0
-      ? `Takes about ${duration((matched / Number(pace.value)) * 1000)}`
+      ? `Takes about ${formatDuration((matched / Number(pace.value)) * 1000)}`
       : "Leave empty for no rate limit";
   const action = state === "done" && matched > 0 ? `${verb} ${plural(matched, noun)}` : undefined;
   return (
@@ -63,13 +63,13 @@ export function TaskDialog({ title, verb, noun, task, more, isDanger = false, ch
       onSubmit={start}
     >
       {error ? (
-        <Problem error={error} />
+        <ErrorMessage error={error} />
       ) : (
         <p role="status">
           {state === "done" ? (
             <b>{plural(matched, `${noun} matches`, `${noun}s match`)}</b>
           ) : (
-            `Counting: ${count(matched)} of ${count(scanned)} so far`
+            `Counting: ${formatCount(matched)} of ${formatCount(scanned)} so far`
           )}
           {sample.length > 0 && (
             <code class="dim">
@@ -96,10 +96,12 @@ function usePreview(task: TaskRequest): {
     let isWanted = true;
     const follow = async (): Promise<void> => {
       const at = task.action === "move" ? { delayMs: 0 } : {};
-      preview.value = await call(taskOperations.start, { body: { ...task, ...at, dryRun: true } });
+      preview.value = await callApi(taskOperations.start, {
+        body: { ...task, ...at, dryRun: true },
+      });
       while (preview.value.state === "running") {
         await new Promise((resolve) => setTimeout(resolve, COUNTING_MS));
-        preview.value = await call(isWanted ? taskOperations.get : taskOperations.stop, {
+        preview.value = await callApi(isWanted ? taskOperations.get : taskOperations.stop, {
           id: `${preview.value.id}`,
         });
       }

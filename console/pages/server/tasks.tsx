@@ -1,16 +1,16 @@
 /** Shows and controls the bulk tasks that run on the server. */
 import { useEffect, useRef } from "preact/hooks";
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import { taskOperations, taskPermission } from "../../api/tasks.ts";
 import type { Task } from "../../api/tasks.ts";
 import { Button } from "../../parts/button.tsx";
 import { Time } from "../../parts/time.tsx";
 import { now } from "../../state/clock.ts";
-import { act } from "../../state/notices.ts";
-import { changed, useAnswer } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { about, count, plural } from "../../text/figures.ts";
-import { moment } from "../../text/times.ts";
+import { runWithNotice } from "../../state/notices.ts";
+import { refreshAfterMutation, useApiPoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
+import { formatApproximate, formatCount, plural } from "../../text/figures.ts";
+import { formatShortTime } from "../../text/times.ts";
 
 const words = {
   cancel: ["Cancelling", "Cancelled", "event"],
@@ -32,9 +32,11 @@ export function describeTask(task: Task): string {
   if (!isTaskActive(task))
     return `${done} ${plural(matched, noun)} ${where}${error === undefined ? "" : `: ${error}`}`;
   const share =
-    limit === undefined ? plural(matched, noun) : `${count(matched)} of ${plural(limit, noun)}`;
-  const begin = action !== "move" && at > now() ? `, starting ${moment(at, now())}` : "";
-  const pace = perSecond === undefined ? "" : `, ${about(perSecond)} per second`;
+    limit === undefined
+      ? plural(matched, noun)
+      : `${formatCount(matched)} of ${plural(limit, noun)}`;
+  const begin = action !== "move" && at > now() ? `, starting ${formatShortTime(at, now())}` : "";
+  const pace = perSecond === undefined ? "" : `, ${formatApproximate(perSecond)} per second`;
   return `${doing} ${share} ${where}${begin}${pace}`;
 }
 
@@ -45,7 +47,7 @@ interface Props {
 
 /** Shows the running and paused tasks, optionally filtered by topic and action. */
 export function ActiveTasks({ topic, actions }: Props) {
-  const all = useAnswer(taskOperations.list, {}, 3000).value?.jobs ?? [];
+  const all = useApiPoll(taskOperations.list, {}, 3000).value?.jobs ?? [];
   const tasks = all.filter(
     (task) =>
       isTaskActive(task) &&
@@ -54,7 +56,7 @@ export function ActiveTasks({ topic, actions }: Props) {
   );
   const before = useRef(tasks.length);
   useEffect(() => {
-    if (tasks.length < before.current) changed();
+    if (tasks.length < before.current) refreshAfterMutation();
     before.current = tasks.length;
   }, [tasks.length]);
   return (
@@ -74,7 +76,7 @@ export function ActiveTasks({ topic, actions }: Props) {
               Started by user {task.user || "default"}, <Time at={task.createdAt} />
             </span>
           </span>
-          {may(taskPermission(task.action)) && <Controls task={task} />}
+          {hasPermission(taskPermission(task.action)) && <Controls task={task} />}
         </div>
       ))}
     </>
@@ -86,15 +88,23 @@ function Controls({ task }: { readonly task: Task }) {
   return (
     <div class="actions">
       {task.state === "paused" ? (
-        <Button onClick={() => act(call(taskOperations.resume, { id }), "The task is resumed")}>
+        <Button
+          onClick={() =>
+            runWithNotice(callApi(taskOperations.resume, { id }), "The task is resumed")
+          }
+        >
           Resume task
         </Button>
       ) : (
-        <Button onClick={() => act(call(taskOperations.pause, { id }), "The task is paused")}>
+        <Button
+          onClick={() => runWithNotice(callApi(taskOperations.pause, { id }), "The task is paused")}
+        >
           Pause task
         </Button>
       )}
-      <Button onClick={() => act(call(taskOperations.stop, { id }), "The task is stopped")}>
+      <Button
+        onClick={() => runWithNotice(callApi(taskOperations.stop, { id }), "The task is stopped")}
+      >
         Stop task
       </Button>
     </div>

@@ -1,17 +1,17 @@
 /** Shows a topic's events live as they fire and finish. Watching does not consume any events. */
 import { useSignal } from "@preact/signals";
-import { send } from "../../api/call.ts";
-import { messagesOf } from "../../api/request.ts";
+import { sendApiRequest } from "../../api/call.ts";
+import { readServerSentEvents } from "../../api/request.ts";
 import type { Notice } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
-import { Empty, Problem } from "../../parts/layout.tsx";
+import { EmptyState, ErrorMessage } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
-import { link } from "../../state/address.ts";
+import { pageUrl } from "../../state/address.ts";
 import { useStream } from "../../state/stream.ts";
 import { plural, sum } from "../../text/figures.ts";
-import { noteText } from "../events/life.ts";
+import { describeHistoryEntry } from "../events/life.ts";
 
 const ROWS_MAX = 100;
 
@@ -22,7 +22,8 @@ export function LiveFeed({ topic }: { readonly topic: string }) {
   const { error, isOpen } = useStream<Notice>(topic, {
     open: isHeld.value
       ? undefined
-      : async (signal) => messagesOf(await send("watchTopic", { topic }, signal)),
+      : async (signal) =>
+          readServerSentEvents(await sendApiRequest("watchTopic", { topic }, signal)),
     take: (notices) => {
       rows.value = [...notices.toReversed(), ...rows.value].slice(0, ROWS_MAX);
       skipped.value += sum(notices.map((each) => each.skipped));
@@ -33,7 +34,7 @@ export function LiveFeed({ topic }: { readonly topic: string }) {
     {
       title: "Event",
       cell: ({ id }) => (
-        <a class="mono" href={link("event", { topic, id })}>
+        <a class="mono" href={pageUrl("event", { topic, id })}>
           {id}
         </a>
       ),
@@ -44,7 +45,7 @@ export function LiveFeed({ topic }: { readonly topic: string }) {
       kind: "wide",
       cell: (notice) => (
         <span class={notice.error && "bad"} title={notice.error}>
-          {noteText(notice)}
+          {describeHistoryEntry(notice)}
         </span>
       ),
     },
@@ -61,11 +62,11 @@ export function LiveFeed({ topic }: { readonly topic: string }) {
           </span>
         )}
       </div>
-      {error && <Problem error={error} />}
+      {error && <ErrorMessage error={error} />}
       {rows.value.length > 0 ? (
         <Table label="Live activity" columns={columns} rows={rows.value} />
       ) : (
-        <Empty>{isOpen ? "Watching. Nothing has happened yet." : "Not watching."}</Empty>
+        <EmptyState>{isOpen ? "Watching. Nothing has happened yet." : "Not watching."}</EmptyState>
       )}
     </>
   );

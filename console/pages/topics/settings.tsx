@@ -1,17 +1,17 @@
 /** Shows and edits the settings of a topic. */
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import type { Topic } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
-import { Dialog, open } from "../../parts/dialog.tsx";
-import type { Form } from "../../parts/dialog.tsx";
-import { Field, typedDuration, typedNumber } from "../../parts/fields.tsx";
-import { Facts, Section } from "../../parts/layout.tsx";
+import { Dialog, openDialog } from "../../parts/dialog.tsx";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
+import { Field, parseDurationField, parseNumberField } from "../../parts/fields.tsx";
+import { PropertyList, Section } from "../../parts/layout.tsx";
 import { Time } from "../../parts/time.tsx";
-import { go, link } from "../../state/address.ts";
-import { may } from "../../state/session.ts";
-import { count, plural, size } from "../../text/figures.ts";
-import { exactDuration } from "../../text/typed-times.ts";
-import { Changes } from "../server/changes.tsx";
+import { navigate, pageUrl } from "../../state/address.ts";
+import { hasPermission } from "../../state/session.ts";
+import { formatCount, plural, formatBytes } from "../../text/figures.ts";
+import { formatExactDuration } from "../../text/typed-times.ts";
+import { RecentAuditEntries } from "../server/changes.tsx";
 
 const durations = [
   ["ackTimeoutMs", "Ack timeout", "An event that is not acknowledged in time is delivered again"],
@@ -27,13 +27,13 @@ interface Props {
 export function Settings({ topic }: Props) {
   const aside = (
     <>
-      {may("configureTopic") && (
-        <Button onClick={() => open(<Edit topic={topic} />)} shortcut={["e", "edit"]}>
+      {hasPermission("configureTopic") && (
+        <Button onClick={() => openDialog(<Edit topic={topic} />)} shortcut={["e", "edit"]}>
           Edit…
         </Button>
       )}
-      {may("deleteTopic") && (
-        <Button kind="danger" onClick={() => open(<Delete topic={topic} />)}>
+      {hasPermission("deleteTopic") && (
+        <Button kind="danger" onClick={() => openDialog(<Delete topic={topic} />)}>
           Delete topic…
         </Button>
       )}
@@ -42,39 +42,42 @@ export function Settings({ topic }: Props) {
   return (
     <div class="columns">
       <Section title="Settings" aside={aside}>
-        <Facts
+        <PropertyList
           facts={[
-            ["Attempts", count(topic.maxAttempts)],
+            ["Attempts", formatCount(topic.maxAttempts)],
             ...durations.map(
               ([name, label]) =>
                 [
                   label,
                   topic[name] === 0 && name === "retentionMs"
                     ? "forever"
-                    : exactDuration(topic[name]),
+                    : formatExactDuration(topic[name]),
                 ] as const,
             ),
-            ["Size limit", topic.retentionBytes === 0 ? "no limit" : size(topic.retentionBytes)],
-            ["Partitions", count(topic.partitions)],
+            [
+              "Size limit",
+              topic.retentionBytes === 0 ? "no limit" : formatBytes(topic.retentionBytes),
+            ],
+            ["Partitions", formatCount(topic.partitions)],
             ["Created", <Time at={topic.createdAt} />],
           ]}
         />
       </Section>
-      <Changes topic={topic.topic} />
+      <RecentAuditEntries topic={topic.topic} />
     </div>
   );
 }
 
 function Edit({ topic }: Props) {
-  const save = async (form: Form): Promise<string> => {
+  const save = async (form: FormValueGetter): Promise<string> => {
     const times = Object.fromEntries(
-      durations.map(([name, label]) => [name, typedDuration(label, form(name))]),
+      durations.map(([name, label]) => [name, parseDurationField(label, form(name))]),
     );
     const numbers = {
-      maxAttempts: typedNumber("Attempts", form("attempts")),
-      retentionBytes: typedNumber("Bytes", form("bytes")),
+      maxAttempts: parseNumberField("Attempts", form("attempts")),
+      retentionBytes: parseNumberField("Bytes", form("bytes")),
     };
-    await call("configureTopic", { topic: topic.topic, body: { ...times, ...numbers } });
+    await callApi("configureTopic", { topic: topic.topic, body: { ...times, ...numbers } });
     return `Settings of ${topic.topic} saved`;
   };
   return (
@@ -86,7 +89,7 @@ function Edit({ topic }: Props) {
         hint="After this many failed attempts, an event becomes a dead letter"
       />
       {durations.map(([name, label, hint]) => (
-        <Field label={label} name={name} initial={exactDuration(topic[name])} hint={hint} />
+        <Field label={label} name={name} initial={formatExactDuration(topic[name])} hint={hint} />
       ))}
       <Field
         label="Size limit"
@@ -100,8 +103,8 @@ function Edit({ topic }: Props) {
 
 function Delete({ topic: { topic, pending, waiting = 0 } }: Props) {
   const remove = async (): Promise<string> => {
-    await call("deleteTopic", { topic });
-    go(link("topics"));
+    await callApi("deleteTopic", { topic });
+    navigate(pageUrl("topics"));
     return `Topic ${topic} deleted`;
   };
   return (

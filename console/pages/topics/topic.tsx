@@ -1,23 +1,23 @@
 /** The page of a single topic, with its timeline and tabs for events, groups and settings. */
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import type { Topic } from "../../api/schemas.ts";
-import { chosenAxis, Lane, Ticks, useTimeline } from "../../parts/axis.tsx";
+import { chosenAxis, TimelineLane, AxisTicks, useTimeline } from "../../parts/axis.tsx";
 import { Button } from "../../parts/button.tsx";
-import { Head, Loaded, Tabs } from "../../parts/layout.tsx";
+import { PageHeading, PollResult, Tabs } from "../../parts/layout.tsx";
 import { AxisLegend, BinsTable } from "../../parts/legend.tsx";
-import { Distance } from "../../parts/time.tsx";
-import { here, link, param, replace } from "../../state/address.ts";
+import { RelativeTime } from "../../parts/time.tsx";
+import { currentUrlWith, pageUrl, urlParam, replaceUrl } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
-import { act } from "../../state/notices.ts";
-import { useAnswer } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { DeadErrors } from "../dead-letters/dead-letters.tsx";
-import { isHeld } from "../../text/times.ts";
+import { runWithNotice } from "../../state/notices.ts";
+import { useApiPoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
+import { DeadLetterErrors } from "../dead-letters/dead-letters.tsx";
+import { isHeldDueTime } from "../../text/times.ts";
 import { EventList } from "../events/event-list.tsx";
 import { PublishButton } from "../events/publish.tsx";
-import { chosenSpan } from "../events/time-range.tsx";
+import { selectedTimeRange } from "../events/time-range.tsx";
 import { GroupTable } from "../groups/groups.tsx";
 import { ScheduleList } from "../schedules/schedules.tsx";
 import { ActiveTasks } from "../server/tasks.tsx";
@@ -25,16 +25,16 @@ import { LiveFeed } from "./live-feed.tsx";
 import { Settings } from "./settings.tsx";
 
 export function TopicPage() {
-  const name = param("topic") ?? "";
-  const poll = useAnswer("getTopic", { topic: name });
+  const name = urlParam("topic") ?? "";
+  const poll = useApiPoll("getTopic", { topic: name });
   const paused = poll.value?.paused;
   const pause = (): Promise<void> =>
     paused
-      ? act(call("resumeTopic", { topic: name }), `Resumed delivery of ${name}`)
-      : act(call("pauseTopic", { topic: name }), `Paused delivery of ${name}`);
+      ? runWithNotice(callApi("resumeTopic", { topic: name }), `Resumed delivery of ${name}`)
+      : runWithNotice(callApi("pauseTopic", { topic: name }), `Paused delivery of ${name}`);
   return (
     <>
-      <Head
+      <PageHeading
         title={
           <>
             {name} {paused && <span class="badge">paused</span>}
@@ -42,12 +42,12 @@ export function TopicPage() {
         }
         name={name}
       >
-        {poll.value && may("pauseTopic") && (
+        {poll.value && hasPermission("pauseTopic") && (
           <Button onClick={pause}>{paused ? "Resume delivery" : "Pause delivery"}</Button>
         )}
         <PublishButton topic={name} />
-      </Head>
-      <Loaded poll={poll}>{(topic) => <TopicTabs key={name} topic={topic} />}</Loaded>
+      </PageHeading>
+      <PollResult poll={poll}>{(topic) => <TopicTabs key={name} topic={topic} />}</PollResult>
     </>
   );
 }
@@ -55,10 +55,10 @@ export function TopicPage() {
 function TopicTabs({ topic }: { readonly topic: Topic }) {
   const { topic: name, pending, waiting, out, dead, groups, nextDueAt } = topic;
   const next =
-    nextDueAt === undefined || isHeld(nextDueAt) ? undefined : (
+    nextDueAt === undefined || isHeldDueTime(nextDueAt) ? undefined : (
       <>
         {" "}
-        The next one is due <Distance at={nextDueAt} />.
+        The next one is due <RelativeTime at={nextDueAt} />.
       </>
     );
   const events = (state: string | undefined, empty: ComponentChildren) => () => (
@@ -71,7 +71,7 @@ function TopicTabs({ topic }: { readonly topic: Topic }) {
     ["due", "Due later", pending, events("pending", <LastEvent topic={name} />)],
     ["waiting", "Waiting", waiting, events("waiting", <>No events are waiting.{next}</>)],
     ["out", "Running", out, events("running", "No events are running.")],
-    ["dead", "Dead letters", dead, () => <DeadErrors topic={name} />],
+    ["dead", "Dead letters", dead, () => <DeadLetterErrors topic={name} />],
     ["all", "History", undefined, events(undefined, "No event is stored.")],
     ["live", "Live", undefined, () => <LiveFeed topic={name} />],
     ["groups", "Groups", groups, () => <GroupTable topic={name} />],
@@ -80,9 +80,10 @@ function TopicTabs({ topic }: { readonly topic: Topic }) {
   ] as const;
   // The default tab is chosen once, so that it does not switch while the user is reading.
   const first = useMemo(() => (pending === 0 && waiting ? "waiting" : "due"), []);
-  const [openKey, , , content] = tabs.find(([key]) => key === (param("tab") ?? first)) ?? tabs[0];
-  const kept = { topic: name, filter: param("filter"), axis: param("axis") };
-  const shown = tabs.filter(([key]) => key !== "live" || may("watchTopic"));
+  const [openKey, , , content] =
+    tabs.find(([key]) => key === (urlParam("tab") ?? first)) ?? tabs[0];
+  const kept = { topic: name, filter: urlParam("filter"), axis: urlParam("axis") };
+  const shown = tabs.filter(([key]) => key !== "live" || hasPermission("watchTopic"));
   return (
     <>
       <Tabs
@@ -92,7 +93,7 @@ function TopicTabs({ topic }: { readonly topic: Topic }) {
             title,
             figure,
             isOpen: key === openKey,
-            href: link("topic", { ...kept, tab: key }),
+            href: pageUrl("topic", { ...kept, tab: key }),
           };
         })}
       />
@@ -105,17 +106,17 @@ function TopicTabs({ topic }: { readonly topic: Topic }) {
 function TopicAxis({ topic }: { readonly topic: string }) {
   const axis = chosenAxis();
   const { value: timeline } = useTimeline(axis, { topic });
-  const { from, to } = chosenSpan();
+  const { from, to } = selectedTimeRange();
   const selected =
     (from ?? to) === undefined ? undefined : { from: from ?? 0, to: to ?? now() + axis.to };
   const onSelect = (span: { readonly from: number; readonly to: number }): void => {
-    const isPast = span.from < now() && param("tab") === undefined;
-    replace(here({ ...span, tab: isPast ? "all" : param("tab") }));
+    const isPast = span.from < now() && urlParam("tab") === undefined;
+    replaceUrl(currentUrlWith({ ...span, tab: isPast ? "all" : urlParam("tab") }));
   };
   return (
     <section aria-label="Timeline">
-      <Ticks axis={axis} hasScale />
-      <Lane
+      <AxisTicks axis={axis} hasScale />
+      <TimelineLane
         axis={axis}
         bins={timeline?.bins ?? []}
         counts={timeline?.topics[0]}
@@ -135,7 +136,7 @@ function TopicAxis({ topic }: { readonly topic: string }) {
 }
 
 function LastEvent({ topic }: { readonly topic: string }) {
-  const last = useAnswer(
+  const last = useApiPoll(
     "searchEvents",
     { topic, order: "newest", limit: 1, payloadBytesMax: 0 },
     Infinity,
@@ -147,8 +148,8 @@ function LastEvent({ topic }: { readonly topic: string }) {
         <>
           {" "}
           Last event:{" "}
-          <a href={link("event", { topic, id: last.id })}>
-            <Distance at={last.dueAt} />
+          <a href={pageUrl("event", { topic, id: last.id })}>
+            <RelativeTime at={last.dueAt} />
           </a>
         </>
       )}

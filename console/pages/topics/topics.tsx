@@ -1,57 +1,60 @@
 /** The page that lists all topics. */
 import type { Topic } from "../../api/schemas.ts";
-import { Filter, isFound } from "../../parts/fields.tsx";
-import { Empty, Head, Loaded } from "../../parts/layout.tsx";
+import { FilterInput, matchesFilterText } from "../../parts/fields.tsx";
+import { EmptyState, PageHeading, PollResult } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { Distance } from "../../parts/time.tsx";
-import { link, param } from "../../state/address.ts";
-import { useAnswer } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { count, plural } from "../../text/figures.ts";
+import { RelativeTime } from "../../parts/time.tsx";
+import { pageUrl, urlParam } from "../../state/address.ts";
+import { useApiPoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
+import { formatCount, plural } from "../../text/figures.ts";
 import { PublishButton } from "../events/publish.tsx";
-import { standingColumns, topicColumn, worstFirst } from "./topic-columns.tsx";
+import { backlogColumns, topicColumn, compareTopicsBySeverity } from "./topic-columns.tsx";
 
 const columns: readonly Column<Topic>[] = [
   { ...topicColumn, kind: "wide" },
-  ...standingColumns,
-  { title: "Next", kind: "number", cell: ({ nextDueAt }) => <Distance at={nextDueAt} /> },
-  { title: "Groups", kind: "number", isSpare: true, cell: ({ groups = 0 }) => count(groups) },
+  ...backlogColumns,
+  { title: "Next", kind: "number", cell: ({ nextDueAt }) => <RelativeTime at={nextDueAt} /> },
+  { title: "Groups", kind: "number", isSpare: true, cell: ({ groups = 0 }) => formatCount(groups) },
   {
     title: "Published",
     kind: "number",
     isSpare: true,
-    cell: ({ published = 0 }) => count(published),
+    cell: ({ published = 0 }) => formatCount(published),
   },
 ];
 
 export function Topics() {
-  const poll = useAnswer("listTopics", {});
+  const poll = useApiPoll("listTopics", {});
   return (
     <>
-      <Head title={poll.value ? plural(poll.value.topics.length, "topic") : "Topics"} name="Topics">
-        {may("searchEvents") && <a href={link("search")}>Search all events</a>}
+      <PageHeading
+        title={poll.value ? plural(poll.value.topics.length, "topic") : "Topics"}
+        name="Topics"
+      >
+        {hasPermission("searchEvents") && <a href={pageUrl("search")}>Search all events</a>}
         <PublishButton />
-      </Head>
-      <Filter label="Find a topic" name="filter" />
-      <Loaded poll={poll}>
+      </PageHeading>
+      <FilterInput label="Find a topic" name="filter" />
+      <PollResult poll={poll}>
         {({ topics }) => {
           const rows = topics
-            .filter(({ topic }) => isFound(param("filter"), topic))
-            .sort(worstFirst);
+            .filter(({ topic }) => matchesFilterText(urlParam("filter"), topic))
+            .sort(compareTopicsBySeverity);
           if (rows.length > 0)
             return (
               <Table label="Topics" columns={columns} rows={rows} keyOf={({ topic }) => topic} />
             );
           return (
-            <Empty>
+            <EmptyState>
               {topics.length > 0
                 ? "No topic name matches."
                 : "No topics yet. Publish an event to create one."}
-            </Empty>
+            </EmptyState>
           );
         }}
-      </Loaded>
+      </PollResult>
     </>
   );
 }

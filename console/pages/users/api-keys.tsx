@@ -1,18 +1,18 @@
 /** Lists, creates and revokes the API keys of a time series database. */
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import type { ApiKey } from "../../api/schemas.ts";
 import { Button, Select } from "../../parts/button.tsx";
-import { askFirst, Dialog, open } from "../../parts/dialog.tsx";
-import type { Form } from "../../parts/dialog.tsx";
+import { confirmAction, Dialog, openDialog } from "../../parts/dialog.tsx";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/fields.tsx";
-import { Code, Empty, Loaded, Section } from "../../parts/layout.tsx";
+import { Code, EmptyState, PollResult, Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
-import { here, param, replace } from "../../state/address.ts";
-import { useAnswer } from "../../state/poll.ts";
-import { may } from "../../state/session.ts";
-import { copy } from "../../state/take-away.ts";
+import { currentUrlWith, urlParam, replaceUrl } from "../../state/address.ts";
+import { useApiPoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
+import { copyToClipboard } from "../../state/take-away.ts";
 import { useDatabases } from "../series/databases.ts";
 
 interface Props {
@@ -22,41 +22,41 @@ interface Props {
 export function ApiKeys() {
   const poll = useDatabases();
   const names = poll.value ?? [];
-  const database = param("db") ?? names[0];
+  const database = urlParam("db") ?? names[0];
   const aside = database !== undefined && (
     <>
       <Select
         label="Database"
         options={names.map((name) => [name, name] as const)}
         value={database}
-        onChange={(db) => replace(here({ db }))}
+        onChange={(db) => replaceUrl(currentUrlWith({ db }))}
       />
-      {may("createSeriesKey") && (
-        <Button onClick={() => open(<NewKey database={database} />)}>New API key</Button>
+      {hasPermission("createSeriesKey") && (
+        <Button onClick={() => openDialog(<NewKey database={database} />)}>New API key</Button>
       )}
     </>
   );
   return (
     <Section title="Time series API keys" aside={aside}>
-      <Loaded poll={poll}>
+      <PollResult poll={poll}>
         {() =>
           database === undefined ? (
-            <Empty>There is no time series database yet.</Empty>
+            <EmptyState>There is no time series database yet.</EmptyState>
           ) : (
             <KeyTable database={database} />
           )
         }
-      </Loaded>
+      </PollResult>
     </Section>
   );
 }
 
 function KeyTable({ database }: Props) {
-  const poll = useAnswer("listSeriesKeys", { database }, 10_000);
+  const poll = useApiPoll("listSeriesKeys", { database }, 10_000);
   const revoke = (name: string): void => {
     const text = "Clients that use this key lose access immediately.";
-    askFirst({ title: `Revoke ${name}`, action: "Revoke the key", text }, async () => {
-      await call("revokeSeriesKey", { database, name });
+    confirmAction({ title: `Revoke ${name}`, action: "Revoke the key", text }, async () => {
+      await callApi("revokeSeriesKey", { database, name });
       return `Revoked ${name}`;
     });
   };
@@ -72,7 +72,7 @@ function KeyTable({ database }: Props) {
       ),
     },
     { title: "Created", cell: ({ createdAt }) => <Time at={createdAt} /> },
-    may("revokeSeriesKey") && {
+    hasPermission("revokeSeriesKey") && {
       title: "Actions",
       kind: "action",
       cell: ({ name }) => (
@@ -83,32 +83,32 @@ function KeyTable({ database }: Props) {
     },
   ];
   return (
-    <Loaded poll={poll}>
+    <PollResult poll={poll}>
       {({ keys }) =>
         keys.length === 0 ? (
-          <Empty>{database} has no API keys.</Empty>
+          <EmptyState>{database} has no API keys.</EmptyState>
         ) : (
           <Table label="API keys" columns={columns} rows={keys} />
         )
       }
-    </Loaded>
+    </PollResult>
   );
 }
 
 function NewKey({ database }: Props) {
-  const create = async (form: Form): Promise<string> => {
+  const create = async (form: FormValueGetter): Promise<string> => {
     const body = {
       name: form("name"),
       access: form("access") as ApiKey["access"],
       pattern: form("pattern") || undefined,
     };
-    const { name, key } = await call("createSeriesKey", { database, body });
-    open(
+    const { name, key } = await callApi("createSeriesKey", { database, body });
+    openDialog(
       <Dialog title={`API key ${name}`}>
         <p>Copy the key now. It will not be shown again.</p>
         <Code>{key}</Code>
         <p>
-          <Button onClick={() => copy(key, "Key")}>Copy</Button>
+          <Button onClick={() => copyToClipboard(key, "Key")}>Copy</Button>
         </p>
       </Dialog>,
     );

@@ -1,13 +1,13 @@
 /** Shows the logins and requests that the server has recently denied. */
-import { command } from "../../api/command.ts";
-import { Empty, Loaded, Section } from "../../parts/layout.tsx";
+import { runRedisCommand } from "../../api/command.ts";
+import { EmptyState, PollResult, Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { usePoll } from "../../state/poll.ts";
-import { escaped } from "../../text/bytes.ts";
+import { escapeBytes } from "../../text/bytes.ts";
 import type { Bytes } from "../../text/bytes.ts";
-import { count } from "../../text/figures.ts";
+import { formatCount } from "../../text/figures.ts";
 
 /** An entry of ACL LOG. */
 interface Refusal {
@@ -21,7 +21,7 @@ interface Refusal {
 
 const columns: readonly Column<Refusal>[] = [
   { title: "Last", cell: (each) => <Time at={each["timestamp-last-updated"]} /> },
-  { title: "User", cell: ({ username }) => escaped(username) },
+  { title: "User", cell: ({ username }) => escapeBytes(username) },
   {
     title: "Denied",
     kind: "wide",
@@ -30,35 +30,35 @@ const columns: readonly Column<Refusal>[] = [
         "a login"
       ) : (
         <>
-          {reason} <code>{escaped(object)}</code>
+          {reason} <code>{escapeBytes(object)}</code>
         </>
       ),
   },
   {
     title: "Client",
     isSpare: true,
-    cell: (each) => <code>{/\baddr=(\S+)/.exec(escaped(each["client-info"]))?.[1]}</code>,
+    cell: (each) => <code>{/\baddr=(\S+)/.exec(escapeBytes(each["client-info"]))?.[1]}</code>,
   },
-  { title: "Count", kind: "number", cell: (each) => count(each.count) },
+  { title: "Count", kind: "number", cell: (each) => formatCount(each.count) },
 ];
 
-export function Refusals() {
+export function DeniedRequests() {
   const poll = usePoll(
     "refusals",
-    (signal) => command<Refusal[]>(["ACL", "LOG", 50], signal),
+    (signal) => runRedisCommand<Refusal[]>(["ACL", "LOG", 50], signal),
     10_000,
   );
   return (
     <Section title="Recently denied requests">
-      <Loaded poll={poll}>
+      <PollResult poll={poll}>
         {(all) =>
           all.length === 0 ? (
-            <Empty>None since the server started.</Empty>
+            <EmptyState>None since the server started.</EmptyState>
           ) : (
             <Table label="Denied requests" columns={columns} rows={all} />
           )
         }
-      </Loaded>
+      </PollResult>
     </Section>
   );
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { inWords, parseUser } from "./rules.ts";
+import { describeAclRules, parseUser } from "./rules.ts";
 
 test("a user's rules are described in words, without passwords", () => {
   const ann = parseUser(
@@ -12,15 +12,15 @@ test("a user's rules are described in words, without passwords", () => {
     ["ann", false, true, "~shop:* %R~log:* ns:global +@read +set -acl|log"],
   );
   assert.equal(
-    inWords(ann.rules),
+    describeAclRules(ann.rules),
     "May read, run SET but may not run ACL LOG on shop:*, log:* (to read) in global",
   );
   assert.equal(
-    inWords(parseUser("user default on nopass ~* &* resetnamespaces ns:* +@all").rules),
+    describeAclRules(parseUser("user default on nopass ~* &* resetnamespaces ns:* +@all").rules),
     "May do everything",
   );
   assert.equal(
-    inWords(parseUser("user eve on -@all (~a +get)").rules),
+    describeAclRules(parseUser("user eve on -@all (~a +get)").rules),
     "Only what its selectors allow",
   );
 });

@@ -30,7 +30,7 @@ export function parseUser(line: string): UserRules {
   return { name, isOn: words.includes("on"), hasPassword: !words.includes("nopass"), rules };
 }
 
-export function inWords(rules: readonly string[]): string {
+export function describeAclRules(rules: readonly string[]): string {
   const after = (start: RegExp): string[] =>
     rules.filter((rule) => start.test(rule)).map((rule) => rule.replace(start, ""));
   const doing = (rule: string): string =>

@@ -1,18 +1,18 @@
 /** Shows a user's ACL rules, with a permission checker and dialogs for editing the user. */
 import { useSignal } from "@preact/signals";
-import { command } from "../../api/command.ts";
-import type { Words } from "../../api/command.ts";
-import { rows } from "../../api/influxql.ts";
+import { runRedisCommand } from "../../api/command.ts";
+import type { CommandArgs } from "../../api/command.ts";
+import { queryRows } from "../../api/influxql.ts";
 import { Button } from "../../parts/button.tsx";
-import { askFirst, Dialog, open } from "../../parts/dialog.tsx";
-import type { Form } from "../../parts/dialog.tsx";
+import { confirmAction, Dialog, openDialog } from "../../parts/dialog.tsx";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/fields.tsx";
-import { Facts, Loaded, Section } from "../../parts/layout.tsx";
-import { act } from "../../state/notices.ts";
+import { PropertyList, PollResult, Section } from "../../parts/layout.tsx";
+import { runWithNotice } from "../../state/notices.ts";
 import { usePoll } from "../../state/poll.ts";
-import { loadSession, mayRun, session } from "../../state/session.ts";
-import { identifier } from "../../text/quoting.ts";
-import { inWords } from "./rules.ts";
+import { loadSession, mayRunCommand, session } from "../../state/session.ts";
+import { quoteIdentifier } from "../../text/quoting.ts";
+import { describeAclRules } from "./rules.ts";
 import type { UserRules } from "./rules.ts";
 
 export interface User extends UserRules {
@@ -27,7 +27,7 @@ const roles = [
 ] as const;
 
 /** Maps each action in the permission checker to the command that ACL DRYRUN tests. */
-const questions: Readonly<Record<string, (name: string) => Words>> = {
+const questions: Readonly<Record<string, (name: string) => CommandArgs>> = {
   "publish to the topic": (topic) => ["EVENT.PUBLISH", topic, "id", "IN", 0, ""],
   "consume the topic": (topic) => ["EVENT.SUBSCRIBE", topic],
   "read the key": (key) => ["GET", key],
@@ -36,7 +36,7 @@ const questions: Readonly<Record<string, (name: string) => Words>> = {
 };
 
 function setUser(name: string, rules: readonly string[]): Promise<unknown> {
-  return command(["ACL", "SETUSER", name, ...rules]).finally(loadSession);
+  return runRedisCommand(["ACL", "SETUSER", name, ...rules]).finally(loadSession);
 }
 
 function wordsOf(rules: string): string[] {
@@ -46,18 +46,18 @@ function wordsOf(rules: string): string[] {
 export function UserDetails({ user }: { readonly user: User }) {
   const { name, rules, series } = user;
   const load = (signal: AbortSignal) =>
-    rows<{ database: string; privilege: string }>({
-      text: `SHOW GRANTS FOR ${identifier(name)}`,
+    queryRows<{ database: string; privilege: string }>({
+      text: `SHOW GRANTS FOR ${quoteIdentifier(name)}`,
       signal,
     });
   const grants =
     usePoll(["grants", name], series === "by grants" ? load : undefined, 10_000).value ?? [];
   return (
     <div class="columns">
-      <Section title={name} aside={mayRun("acl|setuser") && <Actions user={user} />}>
-        <Facts
+      <Section title={name} aside={mayRunCommand("acl|setuser") && <Actions user={user} />}>
+        <PropertyList
           facts={[
-            ["Permissions", inWords(rules)],
+            ["Permissions", describeAclRules(rules)],
             ["Rules", rules.length > 0 && <code>{rules.join(" ")}</code>],
             [
               "Time series",
@@ -68,7 +68,7 @@ export function UserDetails({ user }: { readonly user: User }) {
           ]}
         />
       </Section>
-      {mayRun("acl|dryrun") && <Question name={name} />}
+      {mayRunCommand("acl|dryrun") && <PermissionChecker name={name} />}
     </div>
   );
 }
@@ -77,23 +77,28 @@ function Actions({ user }: { readonly user: User }) {
   const { name, isOn } = user;
   const state = isOn ? "off" : "on";
   const remove = (): void => {
-    askFirst({ title: `Delete ${name}`, action: "Delete the user", confirm: name }, async () => {
-      await command(["ACL", "DELUSER", name]);
-      return `Deleted ${name}`;
-    });
+    confirmAction(
+      { title: `Delete ${name}`, action: "Delete the user", confirm: name },
+      async () => {
+        await runRedisCommand(["ACL", "DELUSER", name]);
+        return `Deleted ${name}`;
+      },
+    );
   };
   // Users cannot restrict, disable or delete themselves, which prevents an accidental lockout.
   const isOther = name !== session.value?.user;
   return (
     <>
-      <Button onClick={() => open(<NewPassword name={name} />)}>New password…</Button>
-      {isOther && <Button onClick={() => open(<EditRules user={user} />)}>Edit rules…</Button>}
+      <Button onClick={() => openDialog(<NewPassword name={name} />)}>New password…</Button>
       {isOther && (
-        <Button onClick={() => act(setUser(name, [state]), `${name} is ${state}`)}>
+        <Button onClick={() => openDialog(<EditRules user={user} />)}>Edit rules…</Button>
+      )}
+      {isOther && (
+        <Button onClick={() => runWithNotice(setUser(name, [state]), `${name} is ${state}`)}>
           Turn {state}
         </Button>
       )}
-      {isOther && name !== "default" && mayRun("acl|deluser") && (
+      {isOther && name !== "default" && mayRunCommand("acl|deluser") && (
         <Button kind="danger" onClick={remove}>
           Delete…
         </Button>
@@ -104,7 +109,7 @@ function Actions({ user }: { readonly user: User }) {
 
 function NewPassword({ name }: { readonly name: string }) {
   const isOwn = name === session.value?.user;
-  const save = async (form: Form): Promise<string> => {
+  const save = async (form: FormValueGetter): Promise<string> => {
     if (form("password") !== form("again")) throw new Error("The two passwords differ");
     await setUser(name, ["resetpass", `>${form("password")}`]);
     return `${name} has a new password`;
@@ -124,7 +129,7 @@ function NewPassword({ name }: { readonly name: string }) {
 }
 
 function EditRules({ user: { name, rules } }: { readonly user: User }) {
-  const save = async (form: Form): Promise<string> => {
+  const save = async (form: FormValueGetter): Promise<string> => {
     // The "reset" rule is not used, because it would also remove the passwords.
     const anew = "-@all resetkeys resetchannels resetnamespaces resethome clearselectors";
     await setUser(name, wordsOf(`${anew} ${form("rules")}`));
@@ -143,11 +148,12 @@ function EditRules({ user: { name, rules } }: { readonly user: User }) {
   );
 }
 
-function Question({ name }: { readonly name: string }) {
+function PermissionChecker({ name }: { readonly name: string }) {
   const what = useSignal("publish to the topic");
   const object = useSignal("");
   const words = questions[what.value]?.(object.value) ?? [];
-  const load = (signal: AbortSignal) => command<string>(["ACL", "DRYRUN", name, ...words], signal);
+  const load = (signal: AbortSignal) =>
+    runRedisCommand<string>(["ACL", "DRYRUN", name, ...words], signal);
   const poll = usePoll(["dry run", name, words], object.value === "" ? undefined : load, Infinity);
   return (
     <Section title={`Check a permission of ${name}`}>
@@ -160,7 +166,7 @@ function Question({ name }: { readonly name: string }) {
       <Field label="Target" name="which" text={object} />
       <div role="status">
         {poll.load && (
-          <Loaded poll={poll}>
+          <PollResult poll={poll}>
             {(reply) =>
               reply === "OK" ? (
                 <b>Yes.</b>
@@ -170,7 +176,7 @@ function Question({ name }: { readonly name: string }) {
                 </>
               )
             }
-          </Loaded>
+          </PollResult>
         )}
       </div>
     </Section>
@@ -179,9 +185,9 @@ function Question({ name }: { readonly name: string }) {
 
 export function NewUser() {
   const rules = useSignal<string>(roles[0][0]);
-  const create = async (form: Form): Promise<string> => {
+  const create = async (form: FormValueGetter): Promise<string> => {
     const name = form("name");
-    if ((await command(["ACL", "GETUSER", name])) !== null)
+    if ((await runRedisCommand(["ACL", "GETUSER", name])) !== null)
       throw new Error(`User ${name} already exists`);
     await setUser(name, ["on", `>${form("password")}`, ...wordsOf(rules.value)]);
     return `Created ${name}`;

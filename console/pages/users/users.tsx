@@ -1,27 +1,27 @@
 /** The users page. It merges ACL users and time series users into one list. */
-import { command } from "../../api/command.ts";
-import { rows } from "../../api/influxql.ts";
+import { runRedisCommand } from "../../api/command.ts";
+import { queryRows } from "../../api/influxql.ts";
 import { Button } from "../../parts/button.tsx";
-import { open } from "../../parts/dialog.tsx";
-import { Filter, isFound } from "../../parts/fields.tsx";
-import { Code, Head, Loaded } from "../../parts/layout.tsx";
+import { openDialog } from "../../parts/dialog.tsx";
+import { FilterInput, matchesFilterText } from "../../parts/fields.tsx";
+import { Code, PageHeading, PollResult } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { here, param } from "../../state/address.ts";
+import { currentUrlWith, urlParam } from "../../state/address.ts";
 import { usePoll } from "../../state/poll.ts";
-import { mayRun, maySeries, session } from "../../state/session.ts";
+import { mayRunCommand, hasSeriesAccess, session } from "../../state/session.ts";
 import { plural } from "../../text/figures.ts";
 import { ApiKeys } from "./api-keys.tsx";
-import { Refusals } from "./refusals.tsx";
-import { inWords, parseUser } from "./rules.ts";
+import { DeniedRequests } from "./refusals.tsx";
+import { describeAclRules, parseUser } from "./rules.ts";
 import { NewUser, UserDetails } from "./user-details.tsx";
 import type { User } from "./user-details.tsx";
 
 async function readUsers(signal: AbortSignal): Promise<User[]> {
   const [lines, ofSeries] = await Promise.all([
-    mayRun("acl|list") ? command<string[]>(["ACL", "LIST"], signal) : [],
-    maySeries("admin")
-      ? rows<{ user: string; admin: boolean }>({ text: "SHOW USERS", signal })
+    mayRunCommand("acl|list") ? runRedisCommand<string[]>(["ACL", "LIST"], signal) : [],
+    hasSeriesAccess("admin")
+      ? queryRows<{ user: string; admin: boolean }>({ text: "SHOW USERS", signal })
       : [],
   ]);
   const users = new Map<string, User>(lines.map(parseUser).map((each) => [each.name, each]));
@@ -40,7 +40,7 @@ async function readUsers(signal: AbortSignal): Promise<User[]> {
 
 export function Users() {
   const poll = usePoll("users", readUsers, 10_000);
-  const isOpen = ({ name }: User): boolean => name === param("user");
+  const isOpen = ({ name }: User): boolean => name === urlParam("user");
   const columns: readonly Column<User>[] = [
     {
       title: "User",
@@ -48,7 +48,7 @@ export function Users() {
         <a
           class="name"
           aria-expanded={isOpen(user)}
-          href={here({ user: isOpen(user) ? undefined : user.name })}
+          href={currentUrlWith({ user: isOpen(user) ? undefined : user.name })}
         >
           {user.name}
         </a>
@@ -65,18 +65,18 @@ export function Users() {
           <span class="bad">no password</span>
         ),
     },
-    { title: "Rules", kind: "wide", cell: ({ rules }) => inWords(rules) },
+    { title: "Rules", kind: "wide", cell: ({ rules }) => describeAclRules(rules) },
     { title: "Time series", cell: ({ series }) => series },
   ];
   return (
     <>
-      <Head title={poll.value ? plural(poll.value.length, "user") : "Users"} name="Users">
-        {mayRun("acl|setuser") && (
-          <Button shortcut={["n", "new user"]} onClick={() => open(<NewUser />)}>
+      <PageHeading title={poll.value ? plural(poll.value.length, "user") : "Users"} name="Users">
+        {mayRunCommand("acl|setuser") && (
+          <Button shortcut={["n", "new user"]} onClick={() => openDialog(<NewUser />)}>
             New user
           </Button>
         )}
-      </Head>
+      </PageHeading>
       {!session.value?.isProtected && (
         <div class="note">
           <p>
@@ -86,21 +86,21 @@ export function Users() {
           <Code>CRONOS_REQUIREPASS=a-long-password npx cronosdb serve</Code>
         </div>
       )}
-      <Filter label="Find a user" name="filter" />
-      <Loaded poll={poll}>
+      <FilterInput label="Find a user" name="filter" />
+      <PollResult poll={poll}>
         {(users) => (
           <Table
             label="Users"
             columns={columns}
-            rows={users.filter(({ name }) => isFound(param("filter"), name))}
+            rows={users.filter(({ name }) => matchesFilterText(urlParam("filter"), name))}
             keyOf={({ name }) => name}
             isOpen={isOpen}
             details={(user) => <UserDetails user={user} />}
           />
         )}
-      </Loaded>
-      {maySeries("admin") && <ApiKeys />}
-      {mayRun("acl|log") && <Refusals />}
+      </PollResult>
+      {hasSeriesAccess("admin") && <ApiKeys />}
+      {mayRunCommand("acl|log") && <DeniedRequests />}
     </>
   );
 }

@@ -1,39 +1,39 @@
 /** The controls that start, signal, cancel and retry a workflow run. */
-import { call, JsonText } from "../../api/call.ts";
+import { callApi, JsonText } from "../../api/call.ts";
 import type { WorkflowRun } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
-import { askFirst, Dialog, open } from "../../parts/dialog.tsx";
-import type { Form } from "../../parts/dialog.tsx";
+import { confirmAction, Dialog, openDialog } from "../../parts/dialog.tsx";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/fields.tsx";
-import { go, link } from "../../state/address.ts";
-import { act } from "../../state/notices.ts";
-import { may } from "../../state/session.ts";
-import { isJson, objectOf } from "../../text/json-text.ts";
-import { isLive } from "./run-state.ts";
+import { navigate, pageUrl } from "../../state/address.ts";
+import { runWithNotice } from "../../state/notices.ts";
+import { hasPermission } from "../../state/session.ts";
+import { isJson, buildJsonObject } from "../../text/json-text.ts";
+import { isRunActive } from "./run-state.ts";
 
 const jsonHint = 'JSON, such as {"plan": "pro"} or "text". Empty is null';
 
 export function RunActions({ run }: { readonly run: WorkflowRun }) {
   const { workflow, id, state } = run;
   const retry = async (): Promise<void> => {
-    const { retried } = await call("retryWorkflowRun", { workflow, id });
+    const { retried } = await callApi("retryWorkflowRun", { workflow, id });
     if (!retried) throw new Error(`${id} is no longer failed`);
   };
   return (
     <>
-      {(isLive(run) || state === "failed") && may("signalWorkflowRun") && (
-        <Button onClick={() => open(<SignalDialog run={run} />)}>Send a signal…</Button>
+      {(isRunActive(run) || state === "failed") && hasPermission("signalWorkflowRun") && (
+        <Button onClick={() => openDialog(<SignalDialog run={run} />)}>Send a signal…</Button>
       )}
-      {isLive(run) && may("cancelWorkflowRun") && (
+      {isRunActive(run) && hasPermission("cancelWorkflowRun") && (
         <Button kind="danger" shortcut={["Delete", "cancel"]} onClick={() => askToCancel(run)}>
           Cancel run…
         </Button>
       )}
-      {state === "failed" && may("retryWorkflowRun") && (
+      {state === "failed" && hasPermission("retryWorkflowRun") && (
         <Button
           kind="primary"
           shortcut={["r", "retry"]}
-          onClick={() => act(retry(), `Retrying ${id}`)}
+          onClick={() => runWithNotice(retry(), `Retrying ${id}`)}
         >
           Retry from the failed step
         </Button>
@@ -44,17 +44,17 @@ export function RunActions({ run }: { readonly run: WorkflowRun }) {
 
 function askToCancel({ workflow, id }: WorkflowRun): void {
   const text = "The run and its children stop for good. Finished steps are not undone.";
-  askFirst({ title: `Cancel ${id}`, action: "Cancel the run", text }, async () => {
-    const { cancelled } = await call("cancelWorkflowRun", { workflow, id });
+  confirmAction({ title: `Cancel ${id}`, action: "Cancel the run", text }, async () => {
+    const { cancelled } = await callApi("cancelWorkflowRun", { workflow, id });
     return cancelled ? `Cancelled ${id}` : `${id} had ended already`;
   });
 }
 
 function SignalDialog({ run: { workflow, id, steps } }: { readonly run: WorkflowRun }) {
   const awaited = steps.flatMap(({ state, signal }) => (state === "waiting" ? (signal ?? []) : []));
-  const send = async (form: Form): Promise<string> => {
+  const send = async (form: FormValueGetter): Promise<string> => {
     const body = bodyOf({ name: JSON.stringify(form("name")), data: typedJson(form("data")) });
-    const { signalled } = await call("signalWorkflowRun", { workflow, id, body });
+    const { signalled } = await callApi("signalWorkflowRun", { workflow, id, body });
     if (!signalled) throw new Error(`${id} has ended, so the signal was not sent`);
     return `Sent ${form("name")} to ${id}`;
   };
@@ -67,12 +67,12 @@ function SignalDialog({ run: { workflow, id, steps } }: { readonly run: Workflow
 }
 
 export function StartDialog({ workflow }: { readonly workflow: string }) {
-  const start = async (form: Form): Promise<string> => {
+  const start = async (form: FormValueGetter): Promise<string> => {
     const id = form("id");
     const body = bodyOf({ id: JSON.stringify(id), input: typedJson(form("input")) });
-    const { started } = await call("startWorkflowRun", { workflow, body });
+    const { started } = await callApi("startWorkflowRun", { workflow, body });
     if (!started) throw new Error(`${workflow} already has a run ${id}`);
-    go(link("run", { workflow, id }));
+    navigate(pageUrl("run", { workflow, id }));
     return `Started ${id}`;
   };
   return (
@@ -91,5 +91,5 @@ function typedJson(text: string): string {
 
 /** Builds a request body from fields whose values are already JSON text. */
 function bodyOf(fields: Readonly<Record<string, string>>) {
-  return JsonText.of(objectOf(Object.entries(fields)));
+  return JsonText.of(buildJsonObject(Object.entries(fields)));
 }

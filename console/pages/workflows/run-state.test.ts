@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HELD_EVENT_DUE_TIME } from "../../../src/models/events/messages/schedule-time.ts";
 import type { WorkflowRun, WorkflowStep } from "../../api/schemas.ts";
-import { distance, isHeld, moment } from "../../text/times.ts";
-import { stepState } from "./run-state.ts";
+import { formatRelativeTime, isHeldDueTime, formatShortTime } from "../../text/times.ts";
+import { describeStepState } from "./run-state.ts";
 
-test("stepState() says what a step waits for, unless its run has ended", () => {
+test("describeStepState() says what a step waits for, unless its run has ended", () => {
   const history = { createdAt: 0, input: null, steps: [], signals: [] };
   const run: WorkflowRun = { workflow: "w", id: "a", state: "waiting", ...history };
   const step = { name: "s", kind: "signal", state: "waiting", startedAt: 0, failures: 0 } as const;
@@ -17,14 +17,14 @@ test("stepState() says what a step waits for, unless its run has ended", () => {
     [{ ...step, kind: "sleep", until: 0 }, "waiting for a worker"],
     [{ ...step, kind: "step", failures: 2, until: 5000 }, "attempt 3 in 5 s"],
   ];
-  for (const [each, text] of cases) assert.equal(stepState(run, each, 0), text);
-  assert.equal(stepState({ ...run, state: "cancelled" }, step, 0), "not finished");
+  for (const [each, text] of cases) assert.equal(describeStepState(run, each, 0), text);
+  assert.equal(describeStepState({ ...run, state: "cancelled" }, step, 0), "not finished");
 });
 
 test("times from the server's HELD_EVENT_DUE_TIME on are shown as held", () => {
   assert.deepEqual(
-    [moment(HELD_EVENT_DUE_TIME, 0), distance(HELD_EVENT_DUE_TIME + 1, 0)],
+    [formatShortTime(HELD_EVENT_DUE_TIME, 0), formatRelativeTime(HELD_EVENT_DUE_TIME + 1, 0)],
     ["held", "held"],
   );
-  assert.equal(isHeld(HELD_EVENT_DUE_TIME - 1), false);
+  assert.equal(isHeldDueTime(HELD_EVENT_DUE_TIME - 1), false);
 });

@@ -1,28 +1,28 @@
 /** Describes the state of a workflow run and of its steps in English. */
 import type { WorkflowRun, WorkflowStep } from "../../api/schemas.ts";
-import { duration, plural } from "../../text/figures.ts";
-import { distance, isHeld, moment } from "../../text/times.ts";
+import { formatDuration, plural } from "../../text/figures.ts";
+import { formatRelativeTime, isHeldDueTime, formatShortTime } from "../../text/times.ts";
 
 const STEPS_NAMED = 3;
 
-export function isLive({ state }: WorkflowRun): boolean {
+export function isRunActive({ state }: WorkflowRun): boolean {
   return state === "running" || state === "waiting";
 }
 
-export function runSentences(run: WorkflowRun, now: number): string[] {
+export function describeRunState(run: WorkflowRun, now: number): string[] {
   const { state, createdAt, finishedAt = now, steps } = run;
-  const end = `at ${moment(finishedAt, now)}, after ${duration(finishedAt - createdAt)}.`;
+  const end = `at ${formatShortTime(finishedAt, now)}, after ${formatDuration(finishedAt - createdAt)}.`;
   if (state === "completed") return [`Completed ${end}`];
   if (state === "cancelled") return [`Cancelled ${end}`];
   if (state === "failed") return [`Failed ${end}`];
   const unfinished = steps.filter((step) => step.finishedAt === undefined).slice(0, STEPS_NAMED);
   return [
     state === "waiting" ? "Waiting." : "Running, or waiting for a worker.",
-    ...unfinished.map((step) => `Step ${step.name}: ${stepState(run, step, now)}.`),
+    ...unfinished.map((step) => `Step ${step.name}: ${describeStepState(run, step, now)}.`),
   ];
 }
 
-export function stepState(run: WorkflowRun, step: WorkflowStep, now: number): string {
+export function describeStepState(run: WorkflowRun, step: WorkflowStep, now: number): string {
   const { kind, state, failures, until = Infinity } = step;
   if (state === "failed") return failures > 1 ? `failed ${failures} times` : "failed";
   if (state === "done") {
@@ -30,12 +30,12 @@ export function stepState(run: WorkflowRun, step: WorkflowStep, now: number): st
     return failures === 0 ? "done" : `done after ${plural(failures, "failure")}`;
   }
   // A step keeps its last state when its run ends.
-  if (!isLive(run)) return "not finished";
+  if (!isRunActive(run)) return "not finished";
   if (state === "running") return "running";
   if (kind === "child") return "waiting for the child run";
   if (until <= now) return "waiting for a worker";
-  if (isHeld(until)) return kind === "signal" ? "waiting for a signal" : "held";
-  const when = distance(until, now);
+  if (isHeldDueTime(until)) return kind === "signal" ? "waiting for a signal" : "held";
+  const when = formatRelativeTime(until, now);
   if (kind === "signal") return `waiting for a signal, times out ${when}`;
   return kind === "sleep" ? `wakes ${when}` : `attempt ${failures + 1} ${when}`;
 }

@@ -1,17 +1,24 @@
 /** The page of a single workflow run. */
 import type { WorkflowRun } from "../../api/schemas.ts";
-import { Code, Empty, Facts, Head, Loaded, Section } from "../../parts/layout.tsx";
+import {
+  Code,
+  EmptyState,
+  PropertyList,
+  PageHeading,
+  PollResult,
+  Section,
+} from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
-import { Value } from "../../parts/value.tsx";
-import { link, param } from "../../state/address.ts";
-import { tick } from "../../state/clock.ts";
-import { useAnswer } from "../../state/poll.ts";
+import { ValueViewer } from "../../parts/value.tsx";
+import { pageUrl, urlParam } from "../../state/address.ts";
+import { currentTime } from "../../state/clock.ts";
+import { useApiPoll } from "../../state/poll.ts";
 import { WORKFLOW_PREFIX } from "../../text/job-names.ts";
-import { Changes } from "../server/changes.tsx";
+import { RecentAuditEntries } from "../server/changes.tsx";
 import { RunActions } from "./run-actions.tsx";
-import { runSentences } from "./run-state.ts";
+import { describeRunState } from "./run-state.ts";
 import { RunLink, StepLanes } from "./step-lanes.tsx";
 
 const CELL_CHARACTERS = 200;
@@ -27,20 +34,20 @@ const signalColumns: readonly Column<WorkflowRun["signals"][number]>[] = [
 ];
 
 export function RunPage() {
-  const [workflow = "", id = ""] = [param("workflow"), param("id")];
-  const poll = useAnswer("getWorkflowRun", { workflow, id });
+  const [workflow = "", id = ""] = [urlParam("workflow"), urlParam("id")];
+  const poll = useApiPoll("getWorkflowRun", { workflow, id });
   return (
     <>
       <p class="crumbs">
-        <a href={link("workflow", { workflow })}>{workflow}</a> / run
+        <a href={pageUrl("workflow", { workflow })}>{workflow}</a> / run
       </p>
-      <Head title={<span class="mono">{id}</span>} name={id}>
+      <PageHeading title={<span class="mono">{id}</span>} name={id}>
         {poll.value && !poll.error && <RunActions run={poll.value} />}
-      </Head>
+      </PageHeading>
       {poll.error?.code === "NOT_FOUND" ? (
-        <Empty>{poll.error.message}.</Empty>
+        <EmptyState>{poll.error.message}.</EmptyState>
       ) : (
-        <Loaded poll={poll}>{(run) => <Details run={run} />}</Loaded>
+        <PollResult poll={poll}>{(run) => <Details run={run} />}</PollResult>
       )}
     </>
   );
@@ -55,9 +62,9 @@ function Details({ run }: { readonly run: WorkflowRun }) {
       <StepLanes run={run} />
       <div class="columns">
         <div>
-          <Value title="Input" name={`${id}-input`} value={JSON.stringify(input)} />
+          <ValueViewer title="Input" name={`${id}-input`} value={JSON.stringify(input)} />
           {result !== undefined && (
-            <Value title="Result" name={`${id}-result`} value={JSON.stringify(result)} />
+            <ValueViewer title="Result" name={`${id}-result`} value={JSON.stringify(result)} />
           )}
           {signals.length > 0 && (
             <Section title="Signals">
@@ -73,16 +80,16 @@ function Details({ run }: { readonly run: WorkflowRun }) {
             </Section>
           )}
           <Section title="Details">
-            <Facts
+            <PropertyList
               facts={[
                 ["Started", <Time at={createdAt} />],
                 ["Finished", finishedAt && <Time at={finishedAt} />],
                 ["Parent run", parent && <RunLink workflow={parent.workflow} id={parent.id} />],
-                ["Event", <a href={link("event", { topic, id })}>{`${topic} / ${id}`}</a>],
+                ["Event", <a href={pageUrl("event", { topic, id })}>{`${topic} / ${id}`}</a>],
               ]}
             />
           </Section>
-          <Changes topic={topic} id={id} />
+          <RecentAuditEntries topic={topic} id={id} />
         </div>
       </div>
     </>
@@ -90,7 +97,7 @@ function Details({ run }: { readonly run: WorkflowRun }) {
 }
 
 function State({ run }: { readonly run: WorkflowRun }) {
-  const [first, ...rest] = runSentences(run, tick.value);
+  const [first, ...rest] = describeRunState(run, currentTime.value);
   return (
     <p class="state">
       <b class={run.state === "failed" ? "bad" : undefined}>{first}</b> {rest.join(" ")}

@@ -4,16 +4,16 @@
  */
 import type { WorkflowRun, WorkflowStep } from "../../api/schemas.ts";
 import { ElapsedTicks } from "../../parts/elapsed-ticks.tsx";
-import { Code, Empty, Facts, Section } from "../../parts/layout.tsx";
+import { Code, EmptyState, PropertyList, Section } from "../../parts/layout.tsx";
 import { Legend } from "../../parts/legend.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
-import { Value } from "../../parts/value.tsx";
-import { here, link, param } from "../../state/address.ts";
-import { now, tick } from "../../state/clock.ts";
-import { duration } from "../../text/figures.ts";
-import { stepState } from "./run-state.ts";
+import { ValueViewer } from "../../parts/value.tsx";
+import { currentUrlWith, pageUrl, urlParam } from "../../state/address.ts";
+import { now, currentTime } from "../../state/clock.ts";
+import { formatDuration } from "../../text/figures.ts";
+import { describeStepState } from "./run-state.ts";
 
 const marks = { due: "work", done: "sleep", waiting: "wait for a signal or child", dead: "failed" };
 const markOfKind = {
@@ -24,18 +24,18 @@ const markOfKind = {
   child: "waiting",
 } as const;
 
-const isOpen = ({ name }: WorkflowStep): boolean => name === param("step");
+const isOpen = ({ name }: WorkflowStep): boolean => name === urlParam("step");
 
 export function StepLanes({ run }: { readonly run: WorkflowRun }) {
   return (
     <Section title="Steps" aside={<Legend marks={marks} />}>
       {run.steps.length === 0 ? (
-        <Empty>No steps are recorded.</Empty>
+        <EmptyState>No steps are recorded.</EmptyState>
       ) : (
         <Table
           label="Steps"
           kind="lanes"
-          columns={columnsOf(run, run.finishedAt ?? tick.value)}
+          columns={columnsOf(run, run.finishedAt ?? currentTime.value)}
           rows={run.steps}
           keyOf={({ name }) => name}
           isOpen={isOpen}
@@ -68,18 +68,18 @@ function columnsOf(run: WorkflowRun, end: number): readonly Column<WorkflowStep>
     {
       title: "Step",
       cell: (step) => (
-        <a class="name" href={here({ step: isOpen(step) ? undefined : step.name })}>
+        <a class="name" href={currentUrlWith({ step: isOpen(step) ? undefined : step.name })}>
           {step.name}
         </a>
       ),
     },
     { title: "Kind", isSpare: true, cell: ({ kind }) => <span class="dim">{kind}</span> },
     { title: "Time line", head, kind: "wide", cell: lane },
-    { title: "Time", kind: "number", cell: (step) => duration(endOf(step) - step.startedAt) },
+    { title: "Time", kind: "number", cell: (step) => formatDuration(endOf(step) - step.startedAt) },
     {
       title: "State",
       cell: (step) => (
-        <span class={step.error ? "bad" : undefined}>{stepState(run, step, now())}</span>
+        <span class={step.error ? "bad" : undefined}>{describeStepState(run, step, now())}</span>
       ),
     },
   ];
@@ -89,7 +89,7 @@ function StepDetails({ step }: { readonly step: WorkflowStep }) {
   const { name, startedAt, finishedAt, until, signal, child, result, error, stack } = step;
   return (
     <>
-      <Facts
+      <PropertyList
         facts={[
           ["Started", <Time at={startedAt} />],
           ["Finished", finishedAt && <Time at={finishedAt} />],
@@ -100,14 +100,16 @@ function StepDetails({ step }: { readonly step: WorkflowStep }) {
       />
       {error !== undefined && <Code kind="error">{error}</Code>}
       {stack !== undefined && <Code>{stack}</Code>}
-      {result !== undefined && <Value title="Result" name={name} value={JSON.stringify(result)} />}
+      {result !== undefined && (
+        <ValueViewer title="Result" name={name} value={JSON.stringify(result)} />
+      )}
     </>
   );
 }
 
 export function RunLink({ workflow, id }: Pick<WorkflowRun, "workflow" | "id">) {
   return (
-    <a href={link("run", { workflow, id })}>
+    <a href={pageUrl("run", { workflow, id })}>
       {workflow} / {id}
     </a>
   );

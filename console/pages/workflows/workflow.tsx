@@ -1,18 +1,18 @@
 /** The page that lists the runs of one workflow. */
-import { call } from "../../api/call.ts";
+import { callApi } from "../../api/call.ts";
 import type { WorkflowRunSummary } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
-import { Dialog, open } from "../../parts/dialog.tsx";
-import type { Form } from "../../parts/dialog.tsx";
+import { Dialog, openDialog } from "../../parts/dialog.tsx";
+import type { FormValueGetter } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/fields.tsx";
-import { Head, Tabs } from "../../parts/layout.tsx";
+import { PageHeading, Tabs } from "../../parts/layout.tsx";
 import { PagedTable } from "../../parts/paged-table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
-import { go, here, link, param } from "../../state/address.ts";
+import { navigate, currentUrlWith, pageUrl, urlParam } from "../../state/address.ts";
 import { usePages } from "../../state/paging.ts";
-import { may } from "../../state/session.ts";
-import { duration } from "../../text/figures.ts";
+import { hasPermission } from "../../state/session.ts";
+import { formatDuration } from "../../text/figures.ts";
 import { WORKFLOW_PREFIX } from "../../text/job-names.ts";
 import { StartDialog } from "./run-actions.tsx";
 
@@ -29,7 +29,7 @@ const columns: readonly Column<WorkflowRunSummary>[] = [
   {
     title: "Run",
     cell: ({ workflow, id }) => (
-      <a class="mono" href={link("run", { workflow, id })}>
+      <a class="mono" href={pageUrl("run", { workflow, id })}>
         {id}
       </a>
     ),
@@ -42,38 +42,41 @@ const columns: readonly Column<WorkflowRunSummary>[] = [
   {
     title: "Took",
     kind: "number",
-    cell: ({ createdAt, finishedAt }) => finishedAt && duration(finishedAt - createdAt),
+    cell: ({ createdAt, finishedAt }) => finishedAt && formatDuration(finishedAt - createdAt),
   },
   { title: "Error", kind: "wide", cell: ({ error }) => <span title={error}>{error}</span> },
 ];
 
 export function WorkflowPage() {
-  const workflow = param("workflow") ?? "";
-  const state = tabs.find(([, each]) => each === param("state"))?.[1];
+  const workflow = urlParam("workflow") ?? "";
+  const state = tabs.find(([, each]) => each === urlParam("state"))?.[1];
   const key = ["runs", workflow, state];
   const pages = usePages(key, (after, signal) =>
-    call("listWorkflowRuns", { workflow, state, after, limit: 100 }, signal),
+    callApi("listWorkflowRuns", { workflow, state, after, limit: 100 }, signal),
   );
   return (
     <>
       <p class="crumbs">
-        <a href={link("workflows")}>Workflows</a> / workflow
+        <a href={pageUrl("workflows")}>Workflows</a> / workflow
       </p>
-      <Head title={workflow}>
-        <a href={link("topic", { topic: WORKFLOW_PREFIX + workflow })}>Topic and workers</a>
-        <Button shortcut={["f", "find a run"]} onClick={() => open(<Find workflow={workflow} />)}>
+      <PageHeading title={workflow}>
+        <a href={pageUrl("topic", { topic: WORKFLOW_PREFIX + workflow })}>Topic and workers</a>
+        <Button
+          shortcut={["f", "find a run"]}
+          onClick={() => openDialog(<Find workflow={workflow} />)}
+        >
           Find a run…
         </Button>
-        {may("startWorkflowRun") && (
-          <Button kind="primary" onClick={() => open(<StartDialog workflow={workflow} />)}>
+        {hasPermission("startWorkflowRun") && (
+          <Button kind="primary" onClick={() => openDialog(<StartDialog workflow={workflow} />)}>
             Start a run…
           </Button>
         )}
-      </Head>
+      </PageHeading>
       <Tabs
         label="State of the runs"
         tabs={tabs.map(([title, each]) => {
-          return { title, href: here({ state: each }), isOpen: each === state };
+          return { title, href: currentUrlWith({ state: each }), isOpen: each === state };
         })}
       />
       <PagedTable
@@ -90,9 +93,9 @@ export function WorkflowPage() {
 }
 
 function Find({ workflow }: { readonly workflow: string }) {
-  const find = async (form: Form): Promise<string> => {
-    const { id } = await call("getWorkflowRun", { workflow, id: form("id") });
-    go(link("run", { workflow, id }));
+  const find = async (form: FormValueGetter): Promise<string> => {
+    const { id } = await callApi("getWorkflowRun", { workflow, id: form("id") });
+    navigate(pageUrl("run", { workflow, id }));
     return "";
   };
   return (

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { runShards } from "../../../test/support/linked-shards.ts";
 import { keyOn, plantDuplicates } from "../../../test/support/spread-buckets.ts";
 import { must } from "../../base/assert.ts";
-import { hashedKey } from "../../models/documents/placement.ts";
+import { hashedKeyPattern } from "../../models/documents/placement.ts";
 import { globalNamespaceId } from "../../models/namespaces/rows.ts";
 import { openEmbedded } from "../../sharding/open-embedded.ts";
 import { realRepairParts } from "./real-parts.ts";
@@ -25,7 +25,7 @@ test("open() lists all duplicate ids, and repair sets them aside without a loss"
     for (const name of ["a", "b"]) {
       await must(shards.documents.placer).divide(
         { namespaceId: globalNamespaceId, name },
-        hashedKey(["k"]),
+        hashedKeyPattern(["k"]),
       );
     }
     await plantDuplicates(engines, "a", ids);

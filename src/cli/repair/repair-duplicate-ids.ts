@@ -17,7 +17,7 @@ import { BucketCatalog, NAME_BYTES_MAX, newUuid } from "../../models/documents/c
 import { bucketsWithScatteredIds } from "../../models/documents/duplicate-ids.ts";
 import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
 import { isMovable } from "../../models/documents/placement-rules.ts";
-import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
+import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { findSettledDuplicates } from "../../sharding/documents/settled-duplicates.ts";
@@ -136,7 +136,7 @@ function asideName({ name, id }: Bucket, number: number): string {
  */
 function canKeepCopies(bucket: Bucket): boolean {
   const isPlain = isMovable(bucket) && bucket.indexes.length === 0;
-  return isPlain && !bucket.isRemoved && isOnlyOn(bucket, META_SHARD);
+  return isPlain && !bucket.isRemoved && isOnlyOnShard(bucket, META_SHARD);
 }
 
 function withAdvice(error: unknown): never {

@@ -8,8 +8,8 @@ import type { Key } from "../../base/key.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { IndexRules } from "../../models/documents/bucket-rules.ts";
 import { idKeyOf } from "../../models/documents/bucket-writer.ts";
-import { fieldsOf } from "../../models/documents/bucket.ts";
-import { duplicateKey } from "../../models/documents/duplicate-key.ts";
+import { indexFieldsOf } from "../../models/documents/bucket.ts";
+import { duplicateKeyError } from "../../models/documents/duplicate-key.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
@@ -145,7 +145,7 @@ export class DocumentRules {
       if (taken === undefined) return { keys };
       if (name === "_id_") return { keys, fault: "another document has its _id" };
       const entry = { index: name, pattern, values: index.rules.finder.valuesOf(document, taken) };
-      return { keys, fault: duplicateKey(this.#given.place, entry).message };
+      return { keys, fault: duplicateKeyError(this.#given.place, entry).message };
     } catch (error) {
       if (!isCronosError(error)) throw error;
       return { keys: [], fault: error.message };
@@ -167,7 +167,7 @@ function uniqueIndex(spec: BsonDocument, isLater: boolean): UniqueIndex[] {
       id: 0,
       name: String(spec.get("name")),
       key,
-      fields: fieldsOf(key),
+      fields: indexFieldsOf(key),
       isUnique: true,
       preparesUnique,
       isSparse: Boolean(spec.get("sparse")),

@@ -8,7 +8,7 @@ import type { Db, MongoClient } from "mongodb";
 import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
-import { DOCUMENT_BYTES_MAX, withId } from "../../models/documents/bucket-writer.ts";
+import { DOCUMENT_BYTES_MAX, withIdFirst } from "../../models/documents/bucket-writer.ts";
 import { copyCollection } from "./copy-collection.ts";
 import type { CollectionTarget } from "./copy-collection.ts";
 import { pluralize } from "./counted.ts";
@@ -140,7 +140,7 @@ function senderTo(parts: Parts, collection: MongoCollection): CollectionTarget["
 function isStorable(document: Buffer, collection: MongoCollection, tally: TransferTally): boolean {
   let fault = `it has ${document.length} bytes: expected at most ${DOCUMENT_BYTES_MAX}`;
   try {
-    if (withId(document, () => null).length <= DOCUMENT_BYTES_MAX) return true;
+    if (withIdFirst(document, () => null).length <= DOCUMENT_BYTES_MAX) return true;
   } catch (error) {
     if (!isCronosError(error)) throw error;
     fault = error.message;

@@ -10,7 +10,7 @@ import { readDocument } from "../../bson/read.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { directionOf } from "../../models/documents/bucket.ts";
+import { indexDirectionOf } from "../../models/documents/bucket.ts";
 import { withCollationDefaults } from "../../mql/full-collation.ts";
 import { documentFrom, subdocumentOf, withoutFields } from "./document-fields.ts";
 import { asRawCursor, toDriverDocument } from "./driver-document.ts";
@@ -117,7 +117,7 @@ export function differingOptions(a: BsonDocument, b: BsonDocument): string[] {
 /** Normalizes an option, so that equivalent notations compare as equal. */
 function effectiveOption(options: BsonDocument, name: string): BsonValue | undefined {
   const value = options.get(name) ?? defaultOptions.get(name);
-  const number = directionOf(value ?? null) ?? 0;
+  const number = indexDirectionOf(value ?? null) ?? 0;
   if (name === "size") return Math.ceil(number / CAPPED_SIZE_STEP);
   if (name === "max") return number <= 0 || number >= CAPPED_COUNT_MAX ? undefined : number;
   if (name === "clusteredIndex") return value !== undefined;

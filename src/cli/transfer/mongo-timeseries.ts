@@ -9,7 +9,7 @@ import { readDocument, readField } from "../../bson/read.ts";
 import { BsonDate, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { idKeyOf, withId, withNewId } from "../../models/documents/bucket-writer.ts";
+import { idKeyOf, withIdFirst, withNewId } from "../../models/documents/bucket-writer.ts";
 import { pluralize } from "./counted.ts";
 import { documentDigest } from "./document-digest.ts";
 import type { DocumentWithPosition, MongoCollection } from "./mongo-collections.ts";
@@ -105,7 +105,7 @@ function secondsOf(time: BsonValue | undefined): string {
 
 function hasValidId(measurement: Buffer): boolean {
   try {
-    withId(measurement, () => null);
+    withIdFirst(measurement, () => null);
     return true;
   } catch (error) {
     if (!isCronosError(error)) throw error;

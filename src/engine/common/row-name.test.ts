@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyFromBytes } from "../../base/key.ts";
-import { bucketKey, documentsHead, entriesHead, watchedKey } from "../../models/documents/rows.ts";
+import {
+  bucketKey,
+  documentRowPrefix,
+  indexEntryPrefix,
+  watchedScopesKey,
+} from "../../models/documents/rows.ts";
 import {
   blocksPrefix,
   countersKey,
@@ -34,9 +39,9 @@ const cases: readonly (readonly [row: string, name: string])[] = [
   [new ZMapKeyspace(7).row("b"), "key b of the ordered map in namespace shop"],
   [bucketKey(0, "people"), "bucket people"],
   [bucketKey(7, "café"), "bucket café in namespace shop"],
-  [`${documentsHead(1)}a`, "a document"],
-  [`${entriesHead(1)}a`, "a value in an index of documents"],
-  [watchedKey, "shared data of all buckets"],
+  [`${documentRowPrefix(1)}a`, "a document"],
+  [`${indexEntryPrefix(1)}a`, "a value in an index of documents"],
+  [watchedScopesKey, "shared data of all buckets"],
   [childKey(3, "orders"), "namespace orders"],
   [nextIdKey, "namespaces"],
   [topicKey("mail"), "topic mail"],

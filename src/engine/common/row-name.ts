@@ -4,7 +4,11 @@
  */
 import type { Key } from "../../base/key.ts";
 import { keyToBytes, readKeyBytes, readKeyU32 } from "../../base/key.ts";
-import { bucketsOf, documentsPrefix, readBucketKey } from "../../models/documents/rows.ts";
+import {
+  bucketDefinitionRange,
+  documentsPrefix,
+  readBucketKey,
+} from "../../models/documents/rows.ts";
 import {
   perTopicPrefixes,
   readTopicKey,
@@ -110,7 +114,7 @@ const documentsRows = new Map([
 ]);
 
 function documentsRowName(row: Key, inNamespace: (name: string, id: number) => string): string {
-  if (row.startsWith(bucketsOf().start) && row.length > 6) {
+  if (row.startsWith(bucketDefinitionRange().start) && row.length > 6) {
     const { namespaceId, name } = readBucketKey(row);
     return inNamespace(`bucket ${name}`, namespaceId);
   }

@@ -3,7 +3,7 @@
  */
 import { Double, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
-import { bucketAway, isOnlyOn } from "../../models/documents/placement.ts";
+import { bucketMovedError, isOnlyOnShard } from "../../models/documents/placement.ts";
 import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import type { SearchIndexes } from "../../mql/filter/search-indexes.ts";
@@ -13,12 +13,12 @@ import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
 import type { Pipeline, PipelineSources } from "../../mql/pipeline/pipeline.ts";
 import { filterDocuments } from "../../mql/pipeline/stages/match.ts";
 import type { Steps } from "../../mql/steps.ts";
-import { rulesOf } from "../../models/documents/bucket-rules.ts";
+import { bucketRulesOf } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { cappedLimits } from "../../models/documents/capped.ts";
-import { figuresOf } from "../../models/documents/figures.ts";
+import { readBucketTotals } from "../../models/documents/figures.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
-import { documentsOf } from "../../models/documents/plan/scan.ts";
+import { executeReadPlan } from "../../models/documents/plan/scan.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
@@ -107,7 +107,7 @@ function matchesIn(
 ): Steps<Buffer> {
   const { collation, examined: counts = { keys: 0, documents: 0 } } = environment;
   const { read } = choosePlan({ bucket, filter: filter?.node ?? { kind: "always" }, collation });
-  return documentsOf(read, { view, bucketId: bucket.id, filter, counts });
+  return executeReadPlan(read, { view, bucketId: bucket.id, filter, counts });
 }
 
 export interface CompiledAggregate {
@@ -139,7 +139,7 @@ export function compileAggregate(
 }
 
 function indexesOf(bucket: Bucket | undefined): SearchIndexes | undefined {
-  return bucket && rulesOf(bucket).searchIndexes;
+  return bucket && bucketRulesOf(bucket).searchIndexes;
 }
 
 /**
@@ -237,7 +237,7 @@ class PipelineRun {
   #localSource(view: ReadView, namespace: SessionNamespace, name: string): ResolvedBucket {
     const { buckets } = this.#parts;
     const source = resolveViews(buckets, view, { namespace, name });
-    if (source.bucket && !isOnlyOn(source.bucket, buckets.shard)) throw bucketAway(name);
+    if (source.bucket && !isOnlyOnShard(source.bucket, buckets.shard)) throw bucketMovedError(name);
     return source;
   }
 
@@ -282,7 +282,7 @@ function collectionStats(
   bucket: Bucket,
   { fullName, argument }: { readonly fullName: string; readonly argument: BsonValue },
 ): BsonDocument {
-  const { documents, bytes } = figuresOf(view, bucket.id);
+  const { documents, bytes } = readBucketTotals(view, bucket.id);
   const asked = isDocument(argument) ? argument : new Map<string, BsonValue>();
   const stats = new Map<string, BsonValue>([["ns", fullName]]);
   const names = ["_id_", ...bucket.indexes.map(({ name }) => name)];

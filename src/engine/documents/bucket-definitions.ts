@@ -6,9 +6,9 @@ import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import { nearNotAllowedError } from "../../mql/filter/search-indexes.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { bindingsIn, deleteBinding } from "../../models/documents/bindings.ts";
+import { listBindings, deleteBinding } from "../../models/documents/bindings.ts";
 import type { Bucket, BucketSettings } from "../../models/documents/bucket.ts";
-import { defaultSettings } from "../../models/documents/catalog.ts";
+import { defaultBucketSettings } from "../../models/documents/catalog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -168,7 +168,7 @@ export class BucketDefinitions {
   purgeNamespace(tx: Transaction, namespaceId: number): void {
     const { catalog } = this.#buckets;
     for (const bucket of Array.from(catalog.list(tx, namespaceId))) catalog.drop(tx, bucket);
-    for (const { name } of bindingsIn(tx, namespaceId)) deleteBinding(tx, namespaceId, name);
+    for (const { name } of listBindings(tx, namespaceId)) deleteBinding(tx, namespaceId, name);
   }
 
   #write(
@@ -195,7 +195,7 @@ function settingsOf(options: BucketOptions): BucketSettings {
   const { validationLevel = "strict", validationAction = "error", others } = options;
   const collated = collation && makeCollation(collation);
   return {
-    ...defaultSettings,
+    ...defaultBucketSettings,
     collation: collated?.options,
     validator: validator?.size === 0 ? undefined : validator,
     validationLevel,

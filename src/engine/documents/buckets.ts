@@ -8,16 +8,20 @@ import { findElement, readValue } from "../../bson/read.ts";
 import { documentOf, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { checkOwner } from "../../models/documents/placement-rules.ts";
+import { checkOwningShard } from "../../models/documents/placement-rules.ts";
 import { hasScatteredIds, shardOfDocument } from "../../models/documents/placement.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { BucketCatalog, newUuid } from "../../models/documents/catalog.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { BucketWriter, idName } from "../../models/documents/bucket-writer.ts";
+import { BucketWriter, idFieldName } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
-import { bytesOfChange, withinRoom } from "../../models/documents/changes.ts";
-import type { DefinitionKind, ChangedPlace, StoredChange } from "../../models/documents/changes.ts";
+import { bytesOfChange, trimChangeToFit } from "../../models/documents/changes.ts";
+import type {
+  DefinitionChangeKind,
+  ChangedBucket,
+  StoredChange,
+} from "../../models/documents/changes.ts";
 import { UnwatchedWrites } from "../../models/documents/recent-changes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
@@ -266,7 +270,7 @@ export class Buckets {
     const place = changeLocationOf(target);
     const remaining = this.uncommitted.add(tx, target.bucket, changed);
     const stored = changes.keeps(tx, place) ? this.#storedChanges(place, changed) : [];
-    const bytes = stored.reduce((sum, change) => sum + bytesOfChange(withinRoom(change)), 0);
+    const bytes = stored.reduce((sum, change) => sum + bytesOfChange(trimChangeToFit(change)), 0);
     const add = (own: Transaction): void => {
       const left = remaining();
       if (changes.keeps(own, place)) return changes.add(own, this.#storedChanges(place, left));
@@ -281,17 +285,17 @@ export class Buckets {
    * Records writes to a bucket that was not watched when they ran. A watch may have started before
    * the commit.
    */
-  #addAtCommit(tx: Transaction, place: ChangedPlace, writes: UnwatchedWrites): void {
+  #addAtCommit(tx: Transaction, place: ChangedBucket, writes: UnwatchedWrites): void {
     const { changes } = this.#parts;
     if (!changes.keeps(tx, place)) return changes.addUnwatched(tx, place, writes);
     changes.add(tx, this.#storedChanges(place, writes.written));
   }
 
-  #storedChanges(place: ChangedPlace, changed: readonly WrittenDocument[]): StoredChange[] {
+  #storedChanges(place: ChangedBucket, changed: readonly WrittenDocument[]): StoredChange[] {
     return changed.map((written) => this.#storedChange(place, written));
   }
 
-  #storedChange(place: ChangedPlace, written: WrittenDocument): StoredChange {
+  #storedChange(place: ChangedBucket, written: WrittenDocument): StoredChange {
     const change = { ...place, ...changeOf(written) };
     // Storing the deleted document in the change log would use the space that the delete frees.
     const isShort = change.kind === "delete" && (written.isBrief || this.#parts.isDiskFull());
@@ -305,7 +309,7 @@ export class Buckets {
   ): void {
     const rekeyed = written.before && keyChange;
     if (rekeyed !== undefined) rekeyed.document = written.after;
-    checkOwner(bucket, this.shard, rekeyed ? { ...written, after: undefined } : written);
+    checkOwningShard(bucket, this.shard, rekeyed ? { ...written, after: undefined } : written);
   }
 
   #count({ inserted, updated, deleted }: BucketWriter["counts"]): void {
@@ -341,7 +345,7 @@ export interface WriteTarget {
 }
 
 interface DefinitionChange {
-  readonly kind: DefinitionKind;
+  readonly kind: DefinitionChangeKind;
   readonly was?: DefinitionPart;
   readonly is?: DefinitionPart;
 }
@@ -372,7 +376,7 @@ function changeOf({ kind, before, after, description }: WrittenDocument) {
 
 /** Returns the _id of an encoded document, or null if it has none. */
 export function documentIdOf(document: Buffer): BsonValue {
-  const found = findElement(document, 0, idName);
+  const found = findElement(document, 0, idFieldName);
   return found === undefined ? null : readValue(found);
 }
 

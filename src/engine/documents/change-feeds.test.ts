@@ -5,8 +5,8 @@ import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
 import { quiet } from "../../../test/support/engine-fixture.ts";
 import { readField } from "../../bson/read.ts";
-import { KEPT_MS } from "../../models/documents/change-log.ts";
-import { writeSession } from "../../models/documents/receipts.ts";
+import { CHANGE_RETENTION_MS } from "../../models/documents/change-log.ts";
+import { receiptSessionKey } from "../../models/documents/receipts.ts";
 import { RING_BYTES } from "../../models/documents/recent-changes.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { ChangeFeed, DocumentChange } from "./documents-api.ts";
@@ -166,7 +166,12 @@ test("a document with an _id of 8 MB can be written once while it is watched", a
   const _id = "x".repeat(8 * 1024 * 1024);
   const request = { bucket: "b", filter: documentOf({ _id }), isMulti: false, isUpsert: true };
   for (const [at, kind] of ["insert", "update"].entries()) {
-    const once = { session: writeSession("s"), number: BigInt(at), statement: 0, mayBeDone: false };
+    const once = {
+      session: receiptSessionKey("s"),
+      number: BigInt(at),
+      statement: 0,
+      mayBeDone: false,
+    };
     await documents.update(session.context, {
       ...request,
       update: documentOf({ $inc: { a: 1 } }),
@@ -236,7 +241,9 @@ test("a feed that was not read for a day fails, and one that waits loses nothing
   const clock = new SimulatedClock();
   const { engine, documents, session, insert } = await documentsDatabase(clock);
   const idle = documents.watch(session.context, { bucket: "other" });
-  const waiting = documents.watch(session.context, { bucket: "b" }).next(1, 3 * KEPT_MS);
+  const waiting = documents
+    .watch(session.context, { bucket: "b" })
+    .next(1, 3 * CHANGE_RETENTION_MS);
   for (let hours = 0; hours < 26; hours++) {
     await clock.advance(60 * 60 * 1000);
     await quiet();

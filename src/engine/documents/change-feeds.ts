@@ -8,14 +8,14 @@ import { CronosError } from "../../base/errors.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
-import { scopeOf } from "../../models/documents/change-scope.ts";
-import type { BucketPlace, WatchedScope } from "../../models/documents/change-scope.ts";
+import { encodeWatchedScope } from "../../models/documents/change-scope.ts";
+import type { QualifiedBucketName, WatchedScope } from "../../models/documents/change-scope.ts";
 import {
   changesFrom,
-  isOfDefinition,
-  nextNumber,
-  numberAt,
-  oldestNumber,
+  isDefinitionChange,
+  nextChangeNumber,
+  changeNumberAt,
+  oldestChangeNumber,
 } from "../../models/documents/changes.ts";
 import type { NumberedChange } from "../../models/documents/changes.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -91,7 +91,9 @@ function numberOf(token: string): number {
 }
 
 export function watchedScopeOf(context: CallContext, request: WatchRequest): WatchedScope {
-  return request.isEverywhere === true ? scopeOf() : scopeOf(context.namespaceName, request.bucket);
+  return request.isEverywhere === true
+    ? encodeWatchedScope()
+    : encodeWatchedScope(context.namespaceName, request.bucket);
 }
 
 export class BucketFeed implements ChangeFeed {
@@ -136,14 +138,14 @@ export class BucketFeed implements ChangeFeed {
     const kept = must(parts.changes.kept(this.#scope));
     const isPendingKept = pending !== undefined && pending >= kept.from;
     const from = request.from ?? (isPendingKept ? pending : undefined);
-    const newest = nextNumber(tip);
+    const newest = nextChangeNumber(tip);
     this.#since = kept.since;
-    this.#next = resumed ?? (from === undefined ? (first ?? newest) : numberAt(tip, from));
+    this.#next = resumed ?? (from === undefined ? (first ?? newest) : changeNumberAt(tip, from));
     // A token ahead of the newest change is from another database, or from before a restore.
     const isLost =
       resumed === undefined
         ? from !== undefined && from < kept.from
-        : resumed < Math.max(kept.since, oldestNumber(tip)) || resumed > newest;
+        : resumed < Math.max(kept.since, oldestChangeNumber(tip)) || resumed > newest;
     if (isLost) throw historyLost();
     this.#token = after ?? tokenOf(this.#next - 1);
     parts.use.watches.add(this);
@@ -193,7 +195,7 @@ export class BucketFeed implements ChangeFeed {
   }
 
   #hasMore(): boolean {
-    return this.#next < nextNumber(this.#parts.shard.current);
+    return this.#next < nextChangeNumber(this.#parts.shard.current);
   }
 
   #read(count: number): readonly DocumentChange[] {
@@ -207,7 +209,7 @@ export class BucketFeed implements ChangeFeed {
     }
     const view = this.#parts.shard.current;
     const since = this.#parts.changes.kept(this.#scope)?.since ?? Number.POSITIVE_INFINITY;
-    if (since > this.#since || this.#next < oldestNumber(view)) throw historyLost();
+    if (since > this.#since || this.#next < oldestChangeNumber(view)) throw historyLost();
     let steps = 0;
     let bytes = 0;
     for (const change of changesFrom(view, this.#next)) {
@@ -228,9 +230,9 @@ export class BucketFeed implements ChangeFeed {
     const { after, from = time } = this.#request;
     if (kind === "watch" || (after === undefined && time < from)) return false;
     const { isEverywhere = false, bucket: own, showsDefinitions = false } = this.#request;
-    if (!showsDefinitions && isOfDefinition(kind)) return false;
+    if (!showsDefinitions && isDefinitionChange(kind)) return false;
     if (isEverywhere) return true;
-    const isOwn = (place: BucketPlace): boolean => {
+    const isOwn = (place: QualifiedBucketName): boolean => {
       if (place.namespace !== this.#namespace) return false;
       return own === undefined || place.bucket === own || place.bucket === "";
     };

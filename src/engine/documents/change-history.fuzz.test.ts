@@ -6,7 +6,7 @@ import { documentsDatabase, isCode } from "../../../test/support/documents-datab
 import { encoded } from "../../../test/support/documents-fixture.ts";
 import { quiet } from "../../../test/support/engine-fixture.ts";
 import { rounds } from "../../../test/support/torture.ts";
-import { KEPT_MS } from "../../models/documents/change-log.ts";
+import { CHANGE_RETENTION_MS } from "../../models/documents/change-log.ts";
 import { RING_BYTES } from "../../models/documents/recent-changes.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { ChangeFeed, WatchRequest } from "./documents-api.ts";
@@ -81,7 +81,7 @@ async function run(given: readonly Step[]): Promise<void> {
       await session.settled();
       written.push({ ...step, id, time: clock.now() });
     }
-    if (kind === "day") clock.step(KEPT_MS + 1);
+    if (kind === "day") clock.step(CHANGE_RETENTION_MS + 1);
     if (kind === "day" || kind === "tick") await clock.advance(kind === "day" ? 62_000 : 1);
     await quiet();
     if (kind === "day" || kind === "large") safeFrom = clock.now() + 1;

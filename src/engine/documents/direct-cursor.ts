@@ -8,7 +8,7 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { toCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { DirectPlan } from "../../models/documents/plan/direct-plan.ts";
-import { documentsHead, idKeyAt } from "../../models/documents/rows.ts";
+import { documentRowPrefix, idKeyOffset } from "../../models/documents/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
@@ -70,7 +70,7 @@ export class DirectCursor implements DocumentCursor, IdleCursor {
   constructor(parts: DirectCursorParts) {
     const { bucketId, limit = Number.POSITIVE_INFINITY } = parts;
     this.#parts = parts;
-    this.#documents = documentsHead(bucketId);
+    this.#documents = documentRowPrefix(bucketId);
     this.#left = limit;
   }
 
@@ -147,7 +147,9 @@ export class DirectCursor implements DocumentCursor, IdleCursor {
     let rows = 0;
     for (const [row, value] of view.range(from, to, { reverse: isReversed, limit })) {
       const found =
-        index === undefined ? value : view.get(this.#documents + row.slice(idKeyAt(row, value)));
+        index === undefined
+          ? value
+          : view.get(this.#documents + row.slice(idKeyOffset(row, value)));
       if (found !== undefined) {
         room.bytes += found.length;
         if (batch.length > 0 && room.bytes > bytesMax) return true;

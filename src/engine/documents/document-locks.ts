@@ -9,11 +9,11 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { rulesOf } from "../../models/documents/bucket-rules.ts";
+import { bucketRulesOf } from "../../models/documents/bucket-rules.ts";
 import { idKeyOf } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { documentsHead, entriesHead } from "../../models/documents/rows.ts";
+import { documentRowPrefix, indexEntryPrefix } from "../../models/documents/rows.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -94,7 +94,7 @@ export class DocumentLocks {
   onWritten(tx: Transaction, bucket: Bucket, { before, after }: WrittenDocument): void {
     const transaction = this.#locking.get(tx);
     if (transaction === undefined && !this.#canWait) return;
-    const row = documentsHead(bucket.id) + idKeyOf((after ?? before) as Buffer);
+    const row = documentRowPrefix(bucket.id) + idKeyOf((after ?? before) as Buffer);
     if (transaction?.isOutdated(row) === true) throw writeConflict();
     this.#acquire([row, ...uniqueKeysOf(bucket, after)], transaction);
   }
@@ -181,10 +181,10 @@ export class DocumentLocks {
 
 function uniqueKeysOf(bucket: Bucket, document: Buffer | undefined): readonly Key[] {
   if (document === undefined) return [];
-  return rulesOf(bucket)
+  return bucketRulesOf(bucket)
     .indexes.filter(({ index }) => index.isUnique)
     .flatMap((rules) => {
-      return rules.storedKeysOf(document).map((key) => entriesHead(rules.index.id) + key);
+      return rules.storedKeysOf(document).map((key) => indexEntryPrefix(rules.index.id) + key);
     });
 }
 

@@ -1,10 +1,10 @@
 /** The requests and results of the operations in documents.ts. */
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { CronosError } from "../../base/errors.ts";
-import type { NumberedChange, StoredKind } from "../../models/documents/changes.ts";
+import type { NumberedChange, StoredChangeKind } from "../../models/documents/changes.ts";
 import type { IndexDefinition } from "../../models/documents/define-index.ts";
-import type { Layout } from "../../models/documents/placement.ts";
-import type { WriteName } from "../../models/documents/receipts.ts";
+import type { BucketShardLayout } from "../../models/documents/placement.ts";
+import type { RetryableWriteId } from "../../models/documents/receipts.ts";
 
 export type MaybePromise<T> = T | Promise<T>;
 
@@ -28,7 +28,7 @@ export interface BucketInfo {
   readonly options: BucketOptions;
   /** Whether the bucket was removed but is not purged yet. */
   readonly isRemoved: boolean;
-  readonly layout: Layout;
+  readonly layout: BucketShardLayout;
 }
 
 export interface BucketStats {
@@ -144,7 +144,7 @@ export interface FailedStatement {
  * is applied once, and retries get the same result for half an hour. Only single-document writes
  * are retryable.
  */
-export interface Once extends WriteName {
+export interface Once extends RetryableWriteId {
   /** Whether this may be a retry. If false, the number is new and the receipt lookup is skipped. */
   readonly mayBeDone: boolean;
 }
@@ -264,7 +264,7 @@ export interface VectorRequest extends BucketRequest {
   readonly candidatesMax?: number | undefined;
 }
 
-export type ChangeKind = StoredKind | "invalidate";
+export type ChangeKind = StoredChangeKind | "invalidate";
 
 /** A change that was committed. */
 export interface DocumentChange extends Omit<

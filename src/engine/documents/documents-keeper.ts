@@ -7,9 +7,9 @@ import { BsonDate } from "../../bson/types.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { documentAt } from "../../models/documents/bucket-writer.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
-import { isHeld } from "../../models/documents/placement.ts";
-import { inverted, keyRangesOf } from "../../models/documents/plan/key-ranges.ts";
-import { entriesHead, idKeyAt } from "../../models/documents/rows.ts";
+import { isBlockedByMove } from "../../models/documents/placement.ts";
+import { invertRanges, keyRangesOf } from "../../models/documents/plan/key-ranges.ts";
+import { indexEntryPrefix, idKeyOffset } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { DocumentUsage } from "./document-use.ts";
@@ -146,7 +146,7 @@ export class DocumentMaintenance {
     const { buckets, shard } = this.#parts;
     const found: Expiring[] = [];
     for (const bucket of buckets.catalog.list(shard.tip)) {
-      if (bucket.isRemoved || isHeld(bucket)) continue;
+      if (bucket.isRemoved || isBlockedByMove(bucket)) continue;
       for (const index of bucket.indexes) {
         if (index.expireAfterSeconds !== undefined && index.fields.length === 1) {
           found.push({ bucket, index });
@@ -164,9 +164,9 @@ export class DocumentMaintenance {
     const due = new BsonDate(time - (index.expireAfterSeconds as number) * 1000);
     const node = { kind: "compare", path: "", operator: "lte", value: due } as const;
     const dates = keyRangesOf(node)?.ranges ?? [];
-    const [range] = index.fields[0]?.isDescending === true ? inverted(dates) : dates;
+    const [range] = index.fields[0]?.isDescending === true ? invertRanges(dates) : dates;
     if (range === undefined) return undefined;
-    const head = entriesHead(index.id);
+    const head = indexEntryPrefix(index.id);
     const start = head + range.start;
     const end = head + range.end;
     const [some] = this.#parts.shard.tip.range(start, end, { limit: 1 });
@@ -185,12 +185,12 @@ export class DocumentMaintenance {
       const now = buckets.catalog.find(tx, bucket.namespaceId, bucket.name);
       const name = namespaceName(bucket.namespaceId);
       if (now?.id !== bucket.id || now.isRemoved || name === undefined) return false;
-      if (isHeld(now)) return false;
+      if (isBlockedByMove(now)) return false;
       const { expireAfterSeconds } = now.indexes.find(({ id }) => id === index.id) ?? {};
       if (expireAfterSeconds !== index.expireAfterSeconds) return false;
       const keys = new Set<string>();
       for (const [row, value] of tx.range(start, end, { limit: PART_DOCUMENTS })) {
-        keys.add(row.slice(idKeyAt(row, value)));
+        keys.add(row.slice(idKeyOffset(row, value)));
       }
       const namespace = { id: bucket.namespaceId, name };
       buckets.write(tx, { namespace, bucket: now }, (writer) => {

@@ -7,7 +7,7 @@
  * context.settled() before it replies.
  *
  * With several shards, calls go through a router. An atomic call cannot wait for another shard, so
- * it fails with bucketAway() from placement.ts.
+ * it fails with bucketMovedError() from placement.ts.
  *
  * Errors carry MongoDB's codes (see mql-error.ts). Failures of individual statements in an insert,
  * update or delete are reported in its result.
@@ -16,8 +16,8 @@ import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { ChangeLog } from "../../models/documents/change-log.ts";
 import type { BucketCheck } from "../../models/documents/check-bucket.ts";
 import { checkLayout } from "../../models/documents/placement-rules.ts";
-import type { WriteName } from "../../models/documents/receipts.ts";
-import { bucketsOf, readBucketKey } from "../../models/documents/rows.ts";
+import type { RetryableWriteId } from "../../models/documents/receipts.ts";
+import { bucketDefinitionRange, readBucketKey } from "../../models/documents/rows.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
@@ -200,14 +200,14 @@ export class Documents extends BucketDefinitions {
   listNamespaces(context: CallContext): readonly string[] {
     const view = context.view();
     const names: string[] = [];
-    const { start, end } = bucketsOf();
+    const { start, end } = bucketDefinitionRange();
     for (let from = start; ;) {
       const [first] = view.range(from, end, { limit: 1 });
       if (first === undefined) return names.toSorted();
       const { namespaceId } = readBucketKey(first[0]);
       const name = this.#parts.namespaceName(namespaceId);
       if (name !== undefined) names.push(name);
-      from = bucketsOf(namespaceId).end;
+      from = bucketDefinitionRange(namespaceId).end;
     }
   }
 
@@ -393,7 +393,7 @@ export class Documents extends BucketDefinitions {
   }
 
   /** Deletes the write receipts of these client sessions. See `Once`. */
-  endOnce(sessions: readonly WriteName["session"][]): Promise<void> {
+  endOnce(sessions: readonly RetryableWriteId["session"][]): Promise<void> {
     return this.#parts.receipts.drop(sessions);
   }
 

@@ -2,9 +2,9 @@
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { AccessPath } from "../../models/documents/plan/access-path.ts";
 import type { Plan } from "../../models/documents/plan/choose-plan.ts";
-import { sourceOf } from "../../models/documents/plan/find-sources.ts";
-import { isInOrder } from "../../models/documents/plan/source.ts";
-import type { Source } from "../../models/documents/plan/source.ts";
+import { sourceOfAccessPath } from "../../models/documents/plan/find-sources.ts";
+import { isInSortOrder } from "../../models/documents/plan/source.ts";
+import type { CandidateSource } from "../../models/documents/plan/source.ts";
 import { isTextKey } from "../../models/documents/text-definition.ts";
 import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
 import type { Steps } from "../../mql/steps.ts";
@@ -166,22 +166,22 @@ function readStages(
   if (read.kind !== "race") return only(sourceStages(read));
   // The planner chooses among these sources while the query runs, so report the likely winner.
   const { sources, inOrder } = read;
-  const all = inOrder === undefined ? sources : [...sources, sourceOf(inOrder)];
-  const best = selection.shortestSource(plan, view) ?? all.find(isInOrder) ?? onlyOf(all);
+  const all = inOrder === undefined ? sources : [...sources, sourceOfAccessPath(inOrder)];
+  const best = selection.shortestSource(plan, view) ?? all.find(isInSortOrder) ?? onlyOf(all);
   if (best === undefined) {
     const inputStages = sources.map(sourceStages).map((each) => each.get("inputStage") ?? each);
     const winner = stage("FETCH", { inputStage: stage("AND_HASH", { inputStages }) });
     return { winner, rejectedPlans: [], isSorted: false };
   }
   const rejectedPlans = all.filter((each) => each !== best).map(sourceStages);
-  return { winner: sourceStages(best), rejectedPlans, isSorted: isInOrder(best) };
+  return { winner: sourceStages(best), rejectedPlans, isSorted: isInSortOrder(best) };
 }
 
 function onlyOf<T>(items: readonly T[]): T | undefined {
   return items.length === 1 ? items[0] : undefined;
 }
 
-function sourceStages(source: Source): BsonDocument {
+function sourceStages(source: CandidateSource): BsonDocument {
   if (source.kind === "path") return pathStages(source.path);
   if (source.kind === "merge") {
     return stage("SORT_MERGE", { inputStages: source.paths.map(pathStages) });

@@ -7,7 +7,7 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { equalityPlans } from "../../models/documents/plan/direct-plan.ts";
 import type { DirectPlan } from "../../models/documents/plan/direct-plan.ts";
-import { documentsHead, idKeyAt } from "../../models/documents/rows.ts";
+import { documentRowPrefix, idKeyOffset } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { DocumentCursor } from "./documents-api.ts";
 import type { DocumentSelection } from "./selection.ts";
@@ -38,7 +38,7 @@ function candidatesOf(view: ReadView, bucket: Bucket, plan: DirectPlan): Buffer[
   if (plan.index !== undefined) {
     const limit = plan.isOne === true ? 1 : FEW_DOCUMENTS + 1;
     for (const [row, value] of view.range(plan.start, plan.end, { limit })) {
-      rows.push(documentsHead(bucket.id) + row.slice(idKeyAt(row, value)));
+      rows.push(documentRowPrefix(bucket.id) + row.slice(idKeyOffset(row, value)));
     }
   }
   if (rows.length > FEW_DOCUMENTS) return undefined;

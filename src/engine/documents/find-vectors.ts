@@ -8,10 +8,10 @@ import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
 import { scoredDocument } from "../../mql/pipeline/stages/vector-search.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { prepared } from "../../models/documents/vector/distance.ts";
+import { prepareVector } from "../../models/documents/vector/distance.ts";
 import { searchVectors } from "../../models/documents/vector/search-vectors.ts";
 import type { VectorMatch, VectorSearch } from "../../models/documents/vector/search-vectors.ts";
-import { searchIndexOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
+import { searchIndexNameOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { VectorDefinition } from "../../models/documents/vector/vector-index.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
@@ -131,11 +131,11 @@ function searchIn(
   const { vector, count, scoreMin = Number.NEGATIVE_INFINITY, filter, candidatesMax } = query;
   const { distance, dimensions } = definition;
   if (vector.length !== dimensions) {
-    const name = searchIndexOf(index) ?? index.name;
+    const name = searchIndexNameOf(index) ?? index.name;
     const text = `Vector must have the ${dimensions} dimensions of the index '${name}'`;
     throw mqlError("BadValue", `${text}: it has ${vector.length}`);
   }
-  const ready = vector.every(Number.isFinite) ? prepared(distance, vector) : undefined;
+  const ready = vector.every(Number.isFinite) ? prepareVector(distance, vector) : undefined;
   if (ready === undefined) {
     throw mqlError("BadValue", "Vector must be non-zero and consist of 32-bit floats");
   }
@@ -165,7 +165,7 @@ function vectorIndexesOf({ indexes }: Bucket): readonly VectorIndex[] {
 
 function indexOfField(bucket: Bucket, field: string): VectorIndex {
   const all = vectorIndexesOf(bucket).filter(({ definition }) => definition.field === field);
-  const found = all.find(({ index }) => searchIndexOf(index) === undefined) ?? all[0];
+  const found = all.find(({ index }) => searchIndexNameOf(index) === undefined) ?? all[0];
   if (found === undefined) {
     throw mqlError("IndexNotFound", `No vector index exists for the field '${field}'`, {
       kind: "NOT_FOUND",
@@ -188,7 +188,7 @@ export function findVectorSearchIndex(
   query: Pick<VectorQuery, "index" | "field">,
 ): VectorIndex | undefined {
   const named = vectorIndexesOf(bucket).filter(({ index }) => {
-    return (searchIndexOf(index) ?? index.name) === query.index;
+    return (searchIndexNameOf(index) ?? index.name) === query.index;
   });
   const found = named.find(({ definition }) => definition.field === query.field);
   if (found !== undefined || named.length === 0) return found;

@@ -13,27 +13,27 @@
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { isOnlyOn } from "../../models/documents/placement.ts";
+import { isOnlyOnShard } from "../../models/documents/placement.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
-import { built, hasEntries, withIndex } from "../../models/documents/bucket.ts";
+import { withBuildOutcome, hasIndexEntries, withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { dropBuildRows, dropEntries } from "../../models/documents/catalog.ts";
+import { dropBuildRows, dropIndexEntries } from "../../models/documents/catalog.ts";
 import { IndexFill } from "../../models/documents/index-fill.ts";
-import type { FillSlice } from "../../models/documents/index-fill.ts";
+import type { IndexFillSlice } from "../../models/documents/index-fill.ts";
 import {
   dropStaleEntries,
   hasDuplicates,
   lacksUniqueEntries,
-  reachedBy,
+  indexBuildPosition,
 } from "../../models/documents/rebuilt-index.ts";
 import {
-  buildKey,
-  CHECKING,
-  documentsHead,
-  HEAD_BYTES,
-  rangeOf,
+  indexBuildKey,
+  UNIQUE_CHECK_MARKER,
+  documentRowPrefix,
+  ROW_PREFIX_BYTES,
+  rowRangeOfPrefix,
 } from "../../models/documents/rows.ts";
-import { searchIndexOf } from "../../models/documents/vector/vector-index.ts";
+import { searchIndexNameOf } from "../../models/documents/vector/vector-index.ts";
 import { RowsLockedError } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -197,7 +197,7 @@ export class IndexBuilder {
   #buildOnOtherShards(indexId: number, name: BucketName | undefined): Promise<void> | undefined {
     const { shard, buckets } = this.#parts;
     const bucket = this.#find(shard.tip, indexId, name)?.bucket;
-    if (bucket === undefined || isOnlyOn(bucket, 0)) return undefined;
+    if (bucket === undefined || isOnlyOnShard(bucket, 0)) return undefined;
     if (buckets.router !== undefined) return buckets.router.build(bucket, indexId);
     throw new CronosError("UNAVAILABLE", "The other shards are not connected yet");
   }
@@ -243,7 +243,7 @@ export class IndexBuilder {
     try {
       const last = this.#advance(tx, place);
       if (last !== undefined) {
-        if (last !== "") tx.put(buildKey(index.id), Buffer.from(last, "latin1"));
+        if (last !== "") tx.put(indexBuildKey(index.id), Buffer.from(last, "latin1"));
         return false;
       }
     } catch (error) {
@@ -266,19 +266,24 @@ export class IndexBuilder {
     const { clock, buckets } = this.#parts;
     const deadline = clock.monotonic() + SLICE_MS;
     const isOver = (): boolean => clock.monotonic() > deadline;
-    const head = documentsHead(bucket.id);
-    const reached = reachedBy(tx, index) ?? (hasDuplicates(index) ? CHECKING : undefined);
+    const head = documentRowPrefix(bucket.id);
+    const reached =
+      indexBuildPosition(tx, index) ?? (hasDuplicates(index) ? UNIQUE_CHECK_MARKER : undefined);
     return buckets.write(tx, { namespace: this.#namespaceOf(bucket), bucket }, (writer) => {
-      if (reached?.startsWith(CHECKING) === true) {
-        const key = writer.checkEntries(index.id, reached.slice(CHECKING.length), isOver);
-        return key === undefined ? undefined : CHECKING + key;
+      if (reached?.startsWith(UNIQUE_CHECK_MARKER) === true) {
+        const key = writer.checkEntries(
+          index.id,
+          reached.slice(UNIQUE_CHECK_MARKER.length),
+          isOver,
+        );
+        return key === undefined ? undefined : UNIQUE_CHECK_MARKER + key;
       }
-      if (hasEntries(index)) return this.#fill(tx, { ...place, reached }, { writer, isOver });
+      if (hasIndexEntries(index)) return this.#fill(tx, { ...place, reached }, { writer, isOver });
       // The rows of a vector index are in the order of the documents.
       const start = reached === undefined ? head : `${head}${reached}\0`;
-      for (const [row, value] of tx.range(start, rangeOf(head).end)) {
+      for (const [row, value] of tx.range(start, rowRangeOfPrefix(head).end)) {
         writer.addEntries(asBuffer(value), index.id);
-        if (isOver()) return row.slice(HEAD_BYTES);
+        if (isOver()) return row.slice(ROW_PREFIX_BYTES);
       }
       return undefined;
     });
@@ -287,7 +292,7 @@ export class IndexBuilder {
   #fill(
     tx: Transaction,
     { bucket, index, reached }: BuildTarget & { readonly reached: string | undefined },
-    slice: Omit<FillSlice, "bytesMax">,
+    slice: Omit<IndexFillSlice, "bytesMax">,
   ): string | undefined {
     let fill = this.#fills.get(index.id);
     if (fill === undefined || fill.isDone || !fill.isCurrent(tx, reached)) {
@@ -297,7 +302,7 @@ export class IndexBuilder {
     }
     fill.advance(tx, { ...slice, bytesMax: BATCH_BYTES / this.#builds.size });
     if (!fill.isDone) return "";
-    return fill.end ?? (index.isUnique ? CHECKING : undefined);
+    return fill.end ?? (index.isUnique ? UNIQUE_CHECK_MARKER : undefined);
   }
 
   #namespaceOf({ namespaceId: id }: Bucket): SessionNamespace {
@@ -315,9 +320,9 @@ export class IndexBuilder {
       if (place === undefined) return undefined;
       const { bucket, index } = place;
       const { catalog } = this.#parts.buckets;
-      dropEntries(tx, index.id);
+      dropIndexEntries(tx, index.id);
       const isKept = !isAwaited || wasInUse(index);
-      const failed = built(index, "failed", error);
+      const failed = withBuildOutcome(index, "failed", error);
       catalog.save(tx, isKept ? withIndex(bucket, failed) : withoutIndex(bucket, index.id));
       return isKept ? place : undefined;
     });
@@ -345,10 +350,10 @@ export function finishIndexBuild(
   const { namespaceId, name } = place.bucket;
   const bucket = catalog.find(tx, namespaceId, name) as Bucket;
   const index = bucket.indexes.find(({ id }) => id === place.index.id) as Index;
-  const ready = built(index, "ready", place.duplicate);
+  const ready = withBuildOutcome(index, "ready", place.duplicate);
   catalog.save(tx, withIndex(bucket, ready));
   dropBuildRows(tx, index.id);
-  if (wasInUse(index) || searchIndexOf(index) !== undefined) return;
+  if (wasInUse(index) || searchIndexNameOf(index) !== undefined) return;
   const target = { namespace: place.namespace, bucket };
   buckets.noteDefinition(tx, target, { kind: "createIndexes", is: { index: ready } });
 }

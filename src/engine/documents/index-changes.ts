@@ -7,7 +7,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
 import { withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { checkUnique } from "../../models/documents/define-index.ts";
+import { checkUniqueOption } from "../../models/documents/define-index.ts";
 import { findDuplicates } from "../../models/documents/find-duplicates.ts";
 import type { Duplicate } from "../../models/documents/find-duplicates.ts";
 import { hasDuplicates } from "../../models/documents/rebuilt-index.ts";
@@ -114,7 +114,7 @@ export class IndexChanges {
 }
 
 function checkPrepared({ key, name, state, preparesUnique }: Index): void {
-  checkUnique({ key });
+  checkUniqueOption({ key });
   if (!preparesUnique) {
     const text = "Cannot make index unique with 'prepareUnique=false'.";
     throw mqlError("InvalidOptions", `${text} Run collMod to set it first.`);

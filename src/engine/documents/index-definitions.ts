@@ -5,29 +5,37 @@ import { isCronosError } from "../../base/errors.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
+import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
-import { SMALL_BYTES, SMALL_DOCUMENTS } from "../../models/documents/bucket-writer.ts";
 import {
-  built,
+  INLINE_BUILD_BYTES_MAX,
+  INLINE_BUILD_DOCUMENTS_MAX,
+} from "../../models/documents/bucket-writer.ts";
+import {
+  withBuildOutcome,
   decodeBucket,
   encodeBucket,
-  hasEntries,
+  hasIndexEntries,
   withIndex,
 } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { dropEntries, takeId } from "../../models/documents/catalog.ts";
+import { dropIndexEntries, allocateCatalogId } from "../../models/documents/catalog.ts";
 import {
-  defaultName,
+  defaultIndexName,
   defineIndex,
   INDEXES_MAX,
-  isIdKey,
+  isIdKeyPattern,
 } from "../../models/documents/define-index.ts";
-import { figuresOf } from "../../models/documents/figures.ts";
-import { readByBatch } from "../../models/documents/index-fill.ts";
-import { reachedBy } from "../../models/documents/rebuilt-index.ts";
-import { CHECKING, documentsHead, HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
-import { searchIndexOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
+import { readBucketTotals } from "../../models/documents/figures.ts";
+import { lastIdReadByBatch } from "../../models/documents/index-fill.ts";
+import { indexBuildPosition } from "../../models/documents/rebuilt-index.ts";
+import {
+  UNIQUE_CHECK_MARKER,
+  documentRowPrefix,
+  ROW_PREFIX_BYTES,
+  rowRangeOfPrefix,
+} from "../../models/documents/rows.ts";
+import { searchIndexNameOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -82,7 +90,7 @@ export function startIndexBuilds(
   }
   const builds = ids.map((id) => parts.builder.build(id));
   if (builds.length === 0) return undefined;
-  if (isOnlyOn(parts.buckets.get(context.view(), context, bucket), 0)) return undefined;
+  if (isOnlyOnShard(parts.buckets.get(context.view(), context, bucket), 0)) return undefined;
   return awaitWithTimeout(parts.clock, SMALL_BUILD_MS, Promise.allSettled(builds)).then(() => {});
 }
 
@@ -143,7 +151,7 @@ async function buildInTransaction(
     const isKept = keepsFailed && isDocumentError(error) && !isTooLarge;
     const left = added.reduce((now, index) => {
       if (!isKept) return withoutIndex(now, index.id);
-      return withIndex(now, built(index, "failed", error.message));
+      return withIndex(now, withBuildOutcome(index, "failed", error.message));
     }, bucket);
     context.write((tx) => buckets.catalog.save(tx, left));
     if (isKept) return;
@@ -176,8 +184,8 @@ export function fillIndexes(
 }
 
 function hasFewDocuments(view: ReadView, { id }: Bucket): boolean {
-  const { documents, bytes } = figuresOf(view, id);
-  return documents <= SMALL_DOCUMENTS && bytes <= SMALL_BYTES;
+  const { documents, bytes } = readBucketTotals(view, id);
+  return documents <= INLINE_BUILD_DOCUMENTS_MAX && bytes <= INLINE_BUILD_BYTES_MAX;
 }
 
 export interface CreateIndexesRequest {
@@ -201,7 +209,7 @@ function addIndexes(
   return writeChecked(context, (tx) => {
     const before = buckets.findIn(tx, namespace, name);
     const bucket = before ?? buckets.create(tx, namespace, { name });
-    const isHere = isOnlyOn(bucket, buckets.shard);
+    const isHere = isOnlyOnShard(bucket, buckets.shard);
     const isSmall = isHere && hasFewDocuments(tx, bucket);
     const isInside = !context.isAutocommit;
     const ids: number[] = [];
@@ -221,7 +229,7 @@ function addIndexes(
       if (!isSmall && (context.isAtomic || (isInside && isHere)))
         throw tooLargeForTransaction(name);
       buckets.catalog.save(tx, withIndex(now, index));
-      if (searchIndexOf(index) === undefined) added.push(index.id);
+      if (searchIndexNameOf(index) === undefined) added.push(index.id);
       const place = { namespace, name, index };
       if (!isSmall && readsDocuments(index)) ids.push(index.id);
       else if (keepsFailed) buildOrFail(parts, tx, place);
@@ -236,12 +244,12 @@ function addIndexes(
 
 /** Drops the existing parts of each search index that `added` redefines. */
 function withoutReplaced(tx: Transaction, bucket: Bucket, added: readonly IndexRequest[]): Bucket {
-  const names = new Set(added.flatMap((request) => searchIndexOf(request) ?? []));
+  const names = new Set(added.flatMap((request) => searchIndexNameOf(request) ?? []));
   let now = bucket;
   for (const index of bucket.indexes) {
-    const name = searchIndexOf(index);
+    const name = searchIndexNameOf(index);
     if (name === undefined || !names.has(name)) continue;
-    dropEntries(tx, index.id);
+    dropIndexEntries(tx, index.id);
     now = withoutIndex(now, index.id);
   }
   return now;
@@ -252,11 +260,11 @@ function writeChecked<T>(context: CallContext, operation: (tx: Transaction) => T
 }
 
 function nameOf({ name, key }: IndexRequest): string {
-  return name ?? defaultName(key);
+  return name ?? defaultIndexName(key);
 }
 
 function readsDocuments(index: Index): boolean {
-  return hasEntries(index) || vectorIndexOf(index) !== undefined;
+  return hasIndexEntries(index) || vectorIndexOf(index) !== undefined;
 }
 
 function define(tx: Transaction, bucket: Bucket, request: IndexRequest): Index | undefined {
@@ -266,7 +274,7 @@ function define(tx: Transaction, bucket: Bucket, request: IndexRequest): Index |
     const text = `Add index fails, too many indexes for ${bucket.name}: ${INDEXES_MAX} at most`;
     throw mqlError("CannotCreateIndex", text);
   }
-  return { ...index, id: takeId(tx) };
+  return { ...index, id: allocateCatalogId(tx) };
 }
 
 function tooLargeForTransaction(name: string): Error {
@@ -305,7 +313,7 @@ function addAllEntries({ buckets }: DocumentWriteParts, tx: Transaction, place: 
   const { namespace, name, index } = place;
   const bucket = buckets.findIn(tx, namespace, name) as Bucket;
   buckets.write(tx, { namespace, bucket }, (writer) => {
-    const { start, end } = rangeOf(documentsHead(bucket.id));
+    const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));
     const documents = Array.from(tx.range(start, end), ([, value]) => asBuffer(value));
     for (const document of documents) writer.addEntries(document, index.id);
     writer.checkEntries(index.id);
@@ -343,17 +351,17 @@ const listed = new WeakMap<Bucket, readonly IndexInfo[]>();
 
 /** Estimates the progress of a build, from 0 to 1, from the ids that it has read and written. */
 export function indexBuildProgress(view: ReadView, bucket: Bucket, index: Index): number {
-  const written = reachedBy(view, index);
-  if (written?.startsWith(CHECKING) === true) return 1;
-  const { start, end } = rangeOf(documentsHead(bucket.id));
+  const written = indexBuildPosition(view, index);
+  if (written?.startsWith(UNIQUE_CHECK_MARKER) === true) return 1;
+  const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));
   const [first] = view.range(start, end, { limit: 1 });
   const [last] = view.range(start, end, { limit: 1, reverse: true });
   if (first === undefined || last === undefined) return 0;
   const share = (at: string | undefined): number => {
     if (at === undefined) return 0;
-    return shareOf(first[0].slice(HEAD_BYTES), last[0].slice(HEAD_BYTES), at);
+    return shareOf(first[0].slice(ROW_PREFIX_BYTES), last[0].slice(ROW_PREFIX_BYTES), at);
   };
-  return (share(written) + share(readByBatch(view, index.id) ?? written)) / 2;
+  return (share(written) + share(lastIdReadByBatch(view, index.id) ?? written)) / 2;
 }
 
 const KEY_DIGITS = 6;
@@ -394,11 +402,11 @@ export function dropIndexes(
       });
     }
     const named = index === "*" ? undefined : requireIndex(bucket, index);
-    const owner = named && searchIndexOf(named);
+    const owner = named && searchIndexNameOf(named);
     const doomed = named === undefined || owner !== undefined ? partsOf(bucket, owner) : [named];
     let now = bucket;
     for (const each of doomed) {
-      dropEntries(tx, each.id);
+      dropIndexEntries(tx, each.id);
       now = withoutIndex(now, each.id);
       // Change feeds never reported the creation of search indexes and unfinished indexes, so skip
       // their drop too.
@@ -414,16 +422,18 @@ export function dropIndexes(
 
 /** Returns the parts of the named search index, or the ordinary indexes if `name` is undefined. */
 function partsOf({ indexes }: Bucket, name: string | undefined): readonly Index[] {
-  return indexes.filter((index) => searchIndexOf(index) === name);
+  return indexes.filter((index) => searchIndexNameOf(index) === name);
 }
 
 /** Returns the index with this name or key. Throws IndexNotFound if there is none. */
 export function requireIndex(bucket: Bucket, index: string | BsonDocument): Index {
-  if (index === "_id_" || (isDocument(index) && isIdKey(index))) {
+  if (index === "_id_" || (isDocument(index) && isIdKeyPattern(index))) {
     throw mqlError("InvalidOptions", "cannot drop _id index");
   }
   const found = bucket.indexes.filter((each) => {
-    return each.name === index || (areEqual(each.key, index) && searchIndexOf(each) === undefined);
+    return (
+      each.name === index || (areEqual(each.key, index) && searchIndexNameOf(each) === undefined)
+    );
   });
   if (found.length > 1) {
     const text = "indexes found for key, identify by name instead";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
-import { entriesHead, rangeOf } from "../../models/documents/rows.ts";
+import { indexEntryPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { Follower } from "../../shard/follower.ts";
@@ -87,7 +87,7 @@ test("a rebuild leaves indexes without a collation alone, and is not reported to
     ["ready", "building"],
   );
   await rebuilt();
-  const [plain, hidden] = list().map(({ id }) => rangeOf(entriesHead(id)).start);
+  const [plain, hidden] = list().map(({ id }) => rowRangeOfPrefix(indexEntryPrefix(id)).start);
   let written = "";
   for await (const { body } of fixture.log.read(from)) {
     written += Buffer.from(body).toString("latin1");

@@ -8,7 +8,7 @@ import { partlyAppliedError } from "../../base/outcome.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
-import { idName, withId, withNewId } from "../../models/documents/bucket-writer.ts";
+import { idFieldName, withIdFirst, withNewId } from "../../models/documents/bucket-writer.ts";
 import type { Validator } from "../../models/documents/validator.ts";
 import { computeWithPauses } from "../../mql/pauses.ts";
 import type { SharedMemoryBudget } from "../../mql/query-context.ts";
@@ -119,7 +119,7 @@ class Insert {
   *#validating(validator: Validator, newId: () => BsonValue): Pausable<void> {
     for (const [at, given] of this.#request.documents.entries()) {
       try {
-        const document = withId(given, newId);
+        const document = withIdFirst(given, newId);
         yield* computeWithPauses((each) => validator.prepare(each), document);
         this.#validated[at] = document;
       } catch (error) {
@@ -182,7 +182,7 @@ class Insert {
     const { documents } = this.#request;
     this.#at = Math.min(start + count, documents.length);
     for (let at = start; at < this.#at; at++) {
-      const id = findElement(documents[at] as Buffer, 0, idName);
+      const id = findElement(documents[at] as Buffer, 0, idFieldName);
       if (id !== undefined) this.#ids.push(readValue(id));
       this.#repeated.push(at);
     }
@@ -248,7 +248,7 @@ class Insert {
         const written: BsonValue[] = [];
         for (let at = start; at < end; at++) {
           const given = this.#validated[at] ?? (documents[at] as Buffer);
-          if (findElement(given, 0, idName) === undefined) {
+          if (findElement(given, 0, idFieldName) === undefined) {
             const id = buckets.idsOf(bucket)();
             const document = withNewId(given, id);
             writer.insert(document, { hasNewId: true });
@@ -256,9 +256,12 @@ class Insert {
             written.push(id);
             continue;
           }
-          const document = withId(given, buckets.newId);
+          const document = withIdFirst(given, buckets.newId);
           writer.insert(document);
-          newIds?.check(document, findElement(documents[at] as Buffer, 0, idName) === undefined);
+          newIds?.check(
+            document,
+            findElement(documents[at] as Buffer, 0, idFieldName) === undefined,
+          );
           if (this.#request.omitsIds !== true) written.push(documentIdOf(document));
         }
         return written;

@@ -16,7 +16,7 @@ import type { Steps } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
-import { ID_KEY_BYTES_MAX, shortKey } from "../../models/documents/rows.ts";
+import { ID_KEY_BYTES_MAX, shortenKey } from "../../models/documents/rows.ts";
 import type { ChangedDocument } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -319,7 +319,7 @@ class LongModification {
   }
 
   async ofListed({ ids, missingIds }: PreselectedIds): Promise<number> {
-    const keys = ids.map((id) => shortKey(orderedKey(id), ID_KEY_BYTES_MAX));
+    const keys = ids.map((id) => shortenKey(orderedKey(id), ID_KEY_BYTES_MAX));
     const missing = (this.#missing = new Set());
     const steps = this.#writeAll(keys, new WriteThrottle(this.#parts));
     await finishSteppedWrite(this.#context, steps, () => this.#found > 0);

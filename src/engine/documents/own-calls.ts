@@ -1,6 +1,6 @@
 /** Implements `DocumentCalls` for the documents that are stored on this shard. */
-import { figuresOf } from "../../models/documents/figures.ts";
-import { entriesHead, rangeOf } from "../../models/documents/rows.ts";
+import { readBucketTotals } from "../../models/documents/figures.ts";
+import { indexEntryPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import { aggregate, distinctResults, scanDocuments } from "./aggregate-documents.ts";
@@ -88,7 +88,7 @@ function statsOf({ buckets }: Parts, context: CallContext, name: string): Bucket
   const namespace = buckets.namespaceOf(context);
   const bucket = namespace && buckets.findAny(view, namespace, name);
   if (bucket === undefined) throw bucketNotFoundError(`${context.namespaceName}.${name}`);
-  const { documents, bytes } = figuresOf(view, bucket.id);
+  const { documents, bytes } = readBucketTotals(view, bucket.id);
   const indexes = bucket.indexes.map((index) => ({
     name: index.name,
     bytes: Math.round(documents * averageEntry(view, index.id)),
@@ -98,7 +98,7 @@ function statsOf({ buckets }: Parts, context: CallContext, name: string): Bucket
 
 /** Returns the average size in bytes of a sample of the index's entries. */
 function averageEntry(view: ReadView, indexId: number): number {
-  const { start, end } = rangeOf(entriesHead(indexId));
+  const { start, end } = rowRangeOfPrefix(indexEntryPrefix(indexId));
   let count = 0;
   let bytes = 0;
   for (const [row, value] of view.range(start, end, { limit: SAMPLE_ENTRIES })) {

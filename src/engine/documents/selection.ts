@@ -20,25 +20,25 @@ import { sortDocuments } from "../../mql/sort-documents.ts";
 import type { SortField, SortOrder } from "../../mql/sort-order.ts";
 import { skipAndLimit } from "../../mql/steps.ts";
 import type { Steps } from "../../mql/steps.ts";
-import { rulesOf } from "../../models/documents/bucket-rules.ts";
+import { bucketRulesOf } from "../../models/documents/bucket-rules.ts";
 import type { IndexRules } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { figuresOf } from "../../models/documents/figures.ts";
+import { readBucketTotals } from "../../models/documents/figures.ts";
 import { cappedScan } from "../../models/documents/plan/capped-scan.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import type { Plan, PlanRequest } from "../../models/documents/plan/choose-plan.ts";
 import { distinctDocuments, distinctPlan } from "../../models/documents/plan/distinct-scan.ts";
 import type { DistinctPlan } from "../../models/documents/plan/distinct-scan.ts";
 import {
-  asQuery,
-  documentsOf,
-  documentsWith,
+  withFilterConflicts,
+  executeReadPlan,
+  documentsByIdKeys,
   idKeysOf,
-  raceOf,
+  createRace,
 } from "../../models/documents/plan/scan.ts";
 import type { ReadCounts, Scan } from "../../models/documents/plan/scan.ts";
 import { isCovered } from "../../models/documents/plan/source.ts";
-import type { Source } from "../../models/documents/plan/source.ts";
+import type { CandidateSource } from "../../models/documents/plan/source.ts";
 import { viewForCount } from "../../models/documents/query-views.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
@@ -75,7 +75,7 @@ export function queryContext(
     collation: spec && collationOf(spec),
     random: () => random.next(),
     scriptMs: request.maxTimeMs || Number.POSITIVE_INFINITY,
-    searchIndexes: bucket && rulesOf(bucket).searchIndexes,
+    searchIndexes: bucket && bucketRulesOf(bucket).searchIndexes,
     memory,
     examined: use?.examined,
   };
@@ -103,7 +103,7 @@ export type SelectionRequest = Pick<FindRequest, "filter" | "sort" | "skip" | "l
  */
 export type CountPlan =
   | { readonly kind: "figures" }
-  | { readonly kind: "index"; readonly source: Source; readonly plan: Plan }
+  | { readonly kind: "index"; readonly source: CandidateSource; readonly plan: Plan }
   | { readonly kind: "documents"; readonly plan: Plan | undefined };
 
 /** The number of entries that explain reads from each source to find the best source. */
@@ -194,14 +194,14 @@ export class DocumentSelection {
     const inserted = order === undefined ? cappedScan(natural, scan) : undefined;
     const source = skip > 0 && (order === undefined || plan.isSorted) && this.#exactSource(plan);
     if (source && inserted === undefined) {
-      const own = asQuery(scan);
+      const own = withFilterConflicts(scan);
       return skipAndLimit(
-        documentsWith(skipAndLimit(idKeysOf(source, own), skip, undefined), own),
+        documentsByIdKeys(skipAndLimit(idKeysOf(source, own), skip, undefined), own),
         0,
         limit,
       );
     }
-    let documents = inserted ?? documentsOf(plan.read, scan);
+    let documents = inserted ?? executeReadPlan(plan.read, scan);
     if (sort !== undefined && !plan.isSorted) documents = sort(documents);
     return skip === 0 && limit === undefined ? documents : skipAndLimit(documents, skip, limit);
   }
@@ -210,16 +210,16 @@ export class DocumentSelection {
    * Returns the plan's source if all its candidates match, so that they can be counted or skipped
    * without being read.
    */
-  #exactSource({ read }: Plan): Source | undefined {
+  #exactSource({ read }: Plan): CandidateSource | undefined {
     const isSource = read.kind !== "document" && read.kind !== "race" && read.kind !== "near";
     return isSource && !this.#hint.rebuilt && isCovered(read) ? read : undefined;
   }
 
   /** Returns the source of a race plan that ends first, or undefined if all sources are long. */
-  shortestSource({ read }: Plan, view: ReadView): Source | undefined {
+  shortestSource({ read }: Plan, view: ReadView): CandidateSource | undefined {
     if (read.kind !== "race" || this.#bucket === undefined) return undefined;
     const scan = { ...this.#scan(view, this.#bucket), counts: { keys: 0, documents: 0 } };
-    return raceOf(read, scan).shortestWithin(EXPLAINED_ENTRIES);
+    return createRace(read, scan).shortestWithin(EXPLAINED_ENTRIES);
   }
 
   distinctPlan(path: string): DistinctPlan | undefined {
@@ -232,7 +232,7 @@ export class DocumentSelection {
   withDistinct(view: ReadView, path: string): Steps<Buffer> {
     const plan = this.distinctPlan(path);
     if (plan === undefined || this.#bucket === undefined) return this.documents(view);
-    return distinctDocuments(plan, asQuery(this.#scan(view, this.#bucket)));
+    return distinctDocuments(plan, withFilterConflicts(this.#scan(view, this.#bucket)));
   }
 
   countPlan(): CountPlan {
@@ -267,11 +267,11 @@ export class DocumentSelection {
     if (plan.kind === "figures") return blanks(this.#countFromStatistics(view));
     const bucket = this.#bucket;
     if (plan.plan === undefined || bucket === undefined) return [];
-    const scan = asQuery({ ...this.#scan(view, bucket), isCount: true });
+    const scan = withFilterConflicts({ ...this.#scan(view, bucket), isCount: true });
     const all =
       plan.kind === "index"
         ? blanksFor(idKeysOf(plan.source, scan))
-        : documentsOf(plan.plan.read, scan);
+        : executeReadPlan(plan.plan.read, scan);
     const { skip = 0, limit } = this.#request;
     if (limit === 0) return [];
     return skip === 0 && limit === undefined ? all : skipAndLimit(all, skip, limit);
@@ -280,7 +280,7 @@ export class DocumentSelection {
   #countFromStatistics(view: ReadView): number {
     const { skip = 0, limit = Number.POSITIVE_INFINITY } = this.#request;
     const id = this.#bucket?.id;
-    const all = id === undefined ? 0 : figuresOf(viewForCount(view, id), id).documents;
+    const all = id === undefined ? 0 : readBucketTotals(viewForCount(view, id), id).documents;
     return Math.min(Math.max(all - skip, 0), limit);
   }
 }
@@ -333,7 +333,7 @@ function readHint(
   if (index !== undefined) {
     const mayLack = index.isSparse || index.partialFilter !== undefined;
     const isRebuilt = mayLack && index.isRebuilding === true && !index.isHidden;
-    const rules = isRebuilt ? rulesOf(bucket).indexes : [];
+    const rules = isRebuilt ? bucketRulesOf(bucket).indexes : [];
     return { index: index.name, mayLack, rebuilt: rules.find((each) => each.index === index) };
   }
   throw mqlError(

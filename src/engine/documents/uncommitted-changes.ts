@@ -5,7 +5,7 @@
  */
 import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushToMapList } from "../../base/maps.ts";
-import { rowOf } from "../../models/documents/bucket-writer.ts";
+import { documentRowKey } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -42,7 +42,7 @@ export class UncommittedChanges {
 }
 
 export function rowOfChange(bucket: Bucket, { before, after }: WrittenDocument): Key {
-  return rowOf(bucket, (after ?? before) as Buffer);
+  return documentRowKey(bucket, (after ?? before) as Buffer);
 }
 
 function changesHere(entries: readonly Entry[]): WrittenDocument[] {

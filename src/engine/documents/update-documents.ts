@@ -10,8 +10,8 @@ import type { Update } from "../../mql/update/update.ts";
 import { checkUpsertFilter } from "../../mql/update/upsert-fields.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
-import { withId } from "../../models/documents/bucket-writer.ts";
-import type { Receipt, Written } from "../../models/documents/receipts.ts";
+import { withIdFirst } from "../../models/documents/bucket-writer.ts";
+import type { Receipt, WriteReceiptInput } from "../../models/documents/receipts.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import { documentIdOf } from "./buckets.ts";
@@ -159,7 +159,7 @@ class Modify {
   /** The document that an upsert inserted. */
   upserted: Buffer | undefined;
   /** The change of a single document, if any, to be stored in the write receipt. */
-  written: Written | undefined;
+  written: WriteReceiptInput | undefined;
   /** Computes the reply's document after an upsert. Only findAndModify sets it. */
   answerOf: ((upserted: Buffer) => Buffer | null) | undefined;
   readonly #parts: UpdateParts;
@@ -276,7 +276,7 @@ class Modify {
     const { update } = this.#compile(bucket);
     let generated: BsonValue | undefined;
     const newId = (): BsonValue => (generated = this.#parts.buckets.idsOf(bucket)());
-    const compute = (): Buffer => withId((update as Update).insert(newId), newId);
+    const compute = (): Buffer => withIdFirst((update as Update).insert(newId), newId);
     const document = this.#parts.slowValues?.of("upsert", compute) ?? compute();
     const isGenerated = generated !== undefined && areEqual(documentIdOf(document), generated);
     return { document, isGenerated };

@@ -13,7 +13,11 @@ import type { Key } from "../../base/key.ts";
 import { VectorImage } from "../../models/documents/vector/vector-image.ts";
 import type { VectorBlock } from "../../models/documents/vector/vector-image.ts";
 import type { VectorChange } from "../../models/documents/vector/vector-rows.ts";
-import { HEAD_BYTES, rangeOf, vectorsHead } from "../../models/documents/rows.ts";
+import {
+  ROW_PREFIX_BYTES,
+  rowRangeOfPrefix,
+  vectorRowPrefix,
+} from "../../models/documents/rows.ts";
 import { decodeFloat32s } from "../../mql/vector-value.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -115,11 +119,11 @@ export class VectorIndexCache {
     const { shard, clock } = this.#parts;
     const snapshot = shard.snapshot();
     try {
-      const { start, end } = rangeOf(vectorsHead(indexId));
+      const { start, end } = rowRangeOfPrefix(vectorRowPrefix(indexId));
       let began = clock.monotonic();
       let count = 0;
       for (const [row, value] of snapshot.range(start, end)) {
-        const idKey: Key = row.slice(HEAD_BYTES);
+        const idKey: Key = row.slice(ROW_PREFIX_BYTES);
         this.#apply(entry, { idKey, vector: decodeFloat32s(value) });
         if (++count % STEP_ROWS !== 0 || clock.monotonic() - began < SLICE_MS) continue;
         if (entry.image === undefined || this.#entries.get(indexId) !== entry) break;

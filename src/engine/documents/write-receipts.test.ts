@@ -7,11 +7,11 @@ import { documentOf, encoded, plain } from "../../../test/support/documents-fixt
 import { quiet } from "../../../test/support/engine-fixture.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { DOCUMENT_BYTES_MAX } from "../../models/documents/bucket-writer.ts";
-import { hasReceipts, writeSession } from "../../models/documents/receipts.ts";
+import { hasReceipts, receiptSessionKey } from "../../models/documents/receipts.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 
 const bucket = "b";
-const once = { session: writeSession("s"), number: 1n, statement: 0, mayBeDone: true };
+const once = { session: receiptSessionKey("s"), number: 1n, statement: 0, mayBeDone: true };
 const increase = { bucket, update: documentOf({ $inc: { a: 1 } }), isMulti: false, once };
 const shown = (document: Buffer | undefined): unknown => document && plain(readDocument(document));
 

@@ -8,15 +8,19 @@ import { mqlError } from "../../mql/mql-error.ts";
 import {
   adoptReceipt,
   dropReceipts,
-  findInserted,
+  findInsertReceipts,
   findReceipt,
   hasReceipts,
   pruneReceipts,
-  putApart,
-  putInserted,
-  putWritten,
+  putReceiptDocument,
+  putInsertReceipt,
+  putWriteReceipt,
 } from "../../models/documents/receipts.ts";
-import type { Receipt, WriteName, Written } from "../../models/documents/receipts.ts";
+import type {
+  Receipt,
+  RetryableWriteId,
+  WriteReceiptInput,
+} from "../../models/documents/receipts.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -68,7 +72,7 @@ export class WriteReceipts {
     const found = context.write((tx) => {
       const first = findReceipt(tx, once);
       if (first !== undefined && changeOf(first) !== "insert") throw otherWrite(once);
-      return findInserted(tx, once, (positions?.at(-1) ?? documents.length - 1) + 1);
+      return findInsertReceipts(tx, once, (positions?.at(-1) ?? documents.length - 1) + 1);
     });
     if (positions === undefined || found.size === 0) return found;
     const done = new Set<number>();
@@ -76,8 +80,8 @@ export class WriteReceipts {
     return new Map(positions.flatMap((position, at) => (done.has(position) ? [[at, 1]] : [])));
   }
 
-  putInserted(tx: Transaction, name: WriteName, inserted: number | readonly number[]): void {
-    putInserted(tx, name, inserted);
+  putInserted(tx: Transaction, name: RetryableWriteId, inserted: number | readonly number[]): void {
+    putInsertReceipt(tx, name, inserted);
     this.#keeps(tx);
   }
 
@@ -88,8 +92,8 @@ export class WriteReceipts {
   }
 
   /** Stores the receipt of a single-document write. Must be the last step of the operation. */
-  putWritten(tx: Transaction, name: WriteName, written: Written): void {
-    if (!putWritten(tx, name, written)) {
+  putWritten(tx: Transaction, name: RetryableWriteId, written: WriteReceiptInput): void {
+    if (!putWriteReceipt(tx, name, written)) {
       tx.onApplied(() => this.#putApart(name, written.answer as Buffer));
     }
     this.#keeps(tx);
@@ -99,9 +103,9 @@ export class WriteReceipts {
    * Stores a reply that was too large for the write's operation. It follows immediately in a
    * separate record, so only a crash can separate the two.
    */
-  #putApart(name: WriteName, document: Buffer): void {
+  #putApart(name: RetryableWriteId, document: Buffer): void {
     try {
-      this.#shard.run((tx) => putApart(tx, name, document));
+      this.#shard.run((tx) => putReceiptDocument(tx, name, document));
     } catch (error) {
       // The write has succeeded. A retry will only be unable to return its document.
       if (!isCronosError(error)) throw error;
@@ -147,6 +151,6 @@ function changeOf({ kind, answer }: Receipt): Change {
   return kind === "upsert" ? "update" : kind;
 }
 
-function otherWrite({ number }: WriteName): Error {
+function otherWrite({ number }: RetryableWriteId): Error {
   return mqlError("InvalidOptions", `txnNumber ${number} of this session was for another command`);
 }

@@ -18,12 +18,12 @@ import type { QueryContext } from "../../mql/query-context.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import { compileUpdate } from "../../mql/update/compile-update.ts";
 import type { ChangedDocument } from "../../mql/update/update.ts";
-import { built } from "../../models/documents/bucket.ts";
+import { withBuildOutcome } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
-import { withId } from "../../models/documents/bucket-writer.ts";
+import { withIdFirst } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
-import { defaultSettings, takeId } from "../../models/documents/catalog.ts";
+import { defaultBucketSettings, allocateCatalogId } from "../../models/documents/catalog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -155,7 +155,7 @@ class OutWriter implements ResultWriter {
   readonly #target: Target;
   readonly #name: string;
   #filled = "";
-  #settings = defaultSettings;
+  #settings = defaultBucketSettings;
 
   constructor(target: Target, { into }: PipelineEnd) {
     this.#target = target;
@@ -170,16 +170,19 @@ class OutWriter implements ResultWriter {
       if (old?.placement?.key !== undefined) {
         throw mqlError(28769, `$out cannot replace the divided bucket '${old.name}': use $merge`);
       }
-      const name = `${temporaryName}${takeId(tx)}`;
+      const name = `${temporaryName}${allocateCatalogId(tx)}`;
       this.#filled = name;
-      this.#settings = old?.settings ?? defaultSettings;
+      this.#settings = old?.settings ?? defaultBucketSettings;
       // Keep the target's other options, so that a capped bucket is also capped while it is filled.
       const others = new Map([...(this.#settings.others ?? []), ...temporary]);
       const settings = { ...this.#settings, others };
       const bucket = buckets.create(tx, namespace, { name, settings });
       // The new bucket is empty and every insert maintains its indexes, so they need no build.
       const indexes = old?.indexes.map((index) => {
-        return { ...(index.state === "failed" ? index : built(index, "ready")), id: takeId(tx) };
+        return {
+          ...(index.state === "failed" ? index : withBuildOutcome(index, "ready")),
+          id: allocateCatalogId(tx),
+        };
       });
       buckets.catalog.save(tx, { ...bucket, indexes: indexes ?? [] });
     });
@@ -188,7 +191,7 @@ class OutWriter implements ResultWriter {
   async write(given: readonly Buffer[]): Promise<void> {
     const { parts, context, namespace, skipsValidator } = this.#target;
     const { buckets } = parts;
-    const documents = given.map((document) => withId(document, buckets.newId));
+    const documents = given.map((document) => withIdFirst(document, buckets.newId));
     await runSyncOrInTimeSlices(this.#validating(documents), parts, this.#target);
     context.write((tx) => {
       const bucket = this.#find(tx);
@@ -277,7 +280,7 @@ class MergeWriter implements ResultWriter {
     const { parts, context, deadline, namespace } = this.#target;
     const newId = parts.buckets.idsOf(parts.buckets.findIn(parts.shard.tip, namespace, this.#name));
     const left = documents.map((given): Source => {
-      const document = withId(given, newId);
+      const document = withIdFirst(given, newId);
       return { given, document, verdicts: new PausableEvaluator(parts, deadline) };
     });
     const { locks } = parts.buckets;

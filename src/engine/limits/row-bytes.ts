@@ -11,13 +11,13 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { figuresOf } from "../../models/documents/figures.ts";
+import { readBucketTotals } from "../../models/documents/figures.ts";
 import {
-  bucketsOf,
-  documentsHead,
-  entriesHead,
-  rangeOf,
-  vectorsHead,
+  bucketDefinitionRange,
+  documentRowPrefix,
+  indexEntryPrefix,
+  rowRangeOfPrefix,
+  vectorRowPrefix,
 } from "../../models/documents/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
 import { namespaceIdRanges } from "../../models/namespaces/databases.ts";
@@ -111,11 +111,14 @@ function partsOf(view: ReadView, path: string): Part[] {
   for (const [first, last] of subtreeNamespaceIds(view, path).flatMap(namespaceIdRanges)) {
     const ends = dataRanges(last).map(({ end }) => end);
     parts.push(...dataRanges(first).map(({ start }, at) => ({ start, end: ends[at] as Key })));
-    for (const [key, value] of view.range(bucketsOf(first).start, bucketsOf(last).end)) {
+    for (const [key, value] of view.range(
+      bucketDefinitionRange(first).start,
+      bucketDefinitionRange(last).end,
+    )) {
       const [bucketId = 0, ...indexIds] = idsOfBucket(key, value);
-      parts.push({ ...rangeOf(documentsHead(bucketId)), bucketId });
-      const heads = indexIds.flatMap((each) => [entriesHead(each), vectorsHead(each)]);
-      parts.push(...heads.map(rangeOf));
+      parts.push({ ...rowRangeOfPrefix(documentRowPrefix(bucketId)), bucketId });
+      const heads = indexIds.flatMap((each) => [indexEntryPrefix(each), vectorRowPrefix(each)]);
+      parts.push(...heads.map(rowRangeOfPrefix));
     }
   }
   return parts.sort((a, b) => (a.start < b.start ? 1 : -1));
@@ -133,7 +136,7 @@ function readSome(view: ReadView, reading: Reading): boolean {
     if (rows >= STEP_ROWS) return false;
     rows += RANGE_ROWS;
     if (part.bucketId !== undefined) {
-      reading.bytes += figuresOf(view, part.bucketId).bytes;
+      reading.bytes += readBucketTotals(view, part.bucketId).bytes;
     } else {
       const start = reading.next > part.start ? reading.next : part.start;
       for (const [key, value] of view.range(start, part.end)) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { BucketCatalog } from "../../models/documents/catalog.ts";
-import { changeKey, documentsHead, entriesHead } from "../../models/documents/rows.ts";
+import { changeKey, documentRowPrefix, indexEntryPrefix } from "../../models/documents/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
 import { childKey, encodeNamespace, ROOT_PARENT_ID } from "../../models/namespaces/rows.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
@@ -20,10 +20,15 @@ test("RowOwners finds the namespace of each kind of row, also of one that is new
     return kind && owners.ofRow(key, kind).join();
   };
   const keys = new Keyspace(5);
-  const document = documentsHead(bucket.id);
+  const document = documentRowPrefix(bucket.id);
   const own = [keys.header("k"), keys.hashFields("k"), new ZMapKeyspace(5).row(""), document];
   assert.deepEqual(own.map(ownerOf), ["team", "team", "team", "team"]);
-  const others = [keys.expiry("k", 1), changeKey(1), entriesHead(99), new ZMapKeyspace(6).row("k")];
+  const others = [
+    keys.expiry("k", 1),
+    changeKey(1),
+    indexEntryPrefix(99),
+    new ZMapKeyspace(6).row("k"),
+  ];
   assert.deepEqual(others.map(ownerOf), [undefined, undefined, "", ""]);
   owners.noteNamespace(childKey(5, "new"), encodeNamespace({ id: 6, isRemoved: false }));
   owners.noteNamespace(

@@ -7,11 +7,11 @@ import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { decodeBucket } from "../../models/documents/bucket.ts";
 import {
-  bucketsOf,
-  documentsHead,
-  entriesHead,
+  bucketDefinitionRange,
+  documentRowPrefix,
+  indexEntryPrefix,
   readBucketKey,
-  vectorsHead,
+  vectorRowPrefix,
 } from "../../models/documents/rows.ts";
 import { rowKinds } from "../../models/keys/rows.ts";
 import { databasePath, idsIncludingDatabases } from "../../models/namespaces/databases.ts";
@@ -38,10 +38,10 @@ const kinds: ReadonlyMap<Key, RowKind> = new Map([
   [rowKinds.header, "data"],
   [rowKinds.field, "data"],
   [rowKinds.element, "data"],
-  [withoutId(documentsHead(0)), "document"],
-  [withoutId(entriesHead(0)), "entry"],
-  [withoutId(vectorsHead(0)), "entry"],
-  [bucketsOf().start, "bucket"],
+  [withoutId(documentRowPrefix(0)), "document"],
+  [withoutId(indexEntryPrefix(0)), "entry"],
+  [withoutId(vectorRowPrefix(0)), "entry"],
+  [bucketDefinitionRange().start, "bucket"],
   [withoutId(childRowRange(0).start), "namespace"],
 ] as const);
 /** The cache of bucket and index ids is rebuilt once it has doubled and grown by this many more. */
@@ -128,7 +128,7 @@ export class RowOwners<Owner> {
   #knownBuckets(): Map<number, number> {
     if (this.#buckets !== undefined) return this.#buckets;
     const buckets = new Map<number, number>();
-    const { start, end } = bucketsOf();
+    const { start, end } = bucketDefinitionRange();
     for (const [key, value] of this.#parts.shard.tip.range(start, end)) {
       for (const id of idsOfBucket(key, value)) buckets.set(id, readKeyU32(key, 2));
     }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { bindingsIn, deleteBinding, findBinding, putBinding } from "./bindings.ts";
+import { listBindings, deleteBinding, findBinding, putBinding } from "./bindings.ts";
 import type { Binding } from "./bindings.ts";
 
 const target = { namespaceId: 4_000_000_000, bucket: "b" };
@@ -25,11 +25,11 @@ test("stored bindings are read back unchanged", async () => {
   await shard.execute((tx) => {
     for (const binding of bindings) putBinding(tx, binding);
   });
-  assert.deepEqual(bindingsIn(shard.tip), bindings);
-  assert.deepEqual(bindingsIn(shard.tip, 7), bindings.slice(2));
+  assert.deepEqual(listBindings(shard.tip), bindings);
+  assert.deepEqual(listBindings(shard.tip, 7), bindings.slice(2));
   assert.deepEqual(findBinding(shard.tip, 0, "ö"), bindings[1]);
   assert.equal(await shard.execute((tx) => deleteBinding(tx, 0, "a")), true);
   assert.equal(await shard.execute((tx) => deleteBinding(tx, 0, "a")), false);
-  assert.deepEqual(bindingsIn(shard.tip, 0), bindings.slice(1, 2));
+  assert.deepEqual(listBindings(shard.tip, 0), bindings.slice(1, 2));
   await shard.close();
 });

@@ -13,7 +13,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { bindingKind, rangeOf } from "./rows.ts";
+import { bindingKind, rowRangeOfPrefix } from "./rows.ts";
 
 /** The update that each event applies to the documents that match a filter. */
 export interface BoundUpdate {
@@ -39,9 +39,9 @@ export interface Binding {
 }
 
 /** Returns the bindings of one namespace or of all namespaces, sorted by name within each. */
-export function bindingsIn(view: ReadView, namespaceId?: number): readonly Binding[] {
+export function listBindings(view: ReadView, namespaceId?: number): readonly Binding[] {
   const head = namespaceId === undefined ? bindingKind : bindingKind + keyU32(namespaceId);
-  const { start, end } = rangeOf(head);
+  const { start, end } = rowRangeOfPrefix(head);
   return Array.from(view.range(start, end), ([row, value]) => decode(row, asBuffer(value)));
 }
 

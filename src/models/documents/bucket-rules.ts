@@ -8,9 +8,9 @@ import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import type { SearchIndexes } from "../../mql/filter/search-indexes.ts";
-import { hasEntries } from "./bucket.ts";
+import { hasIndexEntries } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
-import { KeyFinder } from "./index-keys.ts";
+import { IndexKeyExtractor } from "./index-keys.ts";
 import type { DocumentKeys } from "./index-keys.ts";
 import { searchIndexesOf } from "./search-definition.ts";
 import { searchKeysOf } from "./search/search-keys.ts";
@@ -27,7 +27,7 @@ const noKeys: DocumentKeys = {
 
 export class IndexRules {
   readonly index: Index;
-  readonly finder: KeyFinder;
+  readonly finder: IndexKeyExtractor;
   readonly collation: Collation | undefined;
   /** The key extractor of a text or geo index. Such an index has no `fields`. */
   readonly search: SearchKeys | undefined;
@@ -38,7 +38,7 @@ export class IndexRules {
     const { collation, partialFilter } = index;
     this.collation = collation && makeCollation(collation);
     const fold = this.collation;
-    this.finder = new KeyFinder(index, fold && ((text) => fold.foldText(text)));
+    this.finder = new IndexKeyExtractor(index, fold && ((text) => fold.foldText(text)));
     this.search = searchKeysOf(index);
     // A partial filter uses the collation of its index.
     this.#partial = partialFilter && compileFilter(partialFilter, { now: 0, collation: fold });
@@ -96,7 +96,7 @@ export class BucketRules {
   constructor(bucket: Bucket) {
     const { indexes } = bucket;
     this.withEntries = indexes
-      .filter((index) => hasEntries(index) && index.state !== "failed")
+      .filter((index) => hasIndexEntries(index) && index.state !== "failed")
       .map((index) => new IndexRules(index));
     this.indexes = this.withEntries.filter(({ search }) => search === undefined);
     this.searches = this.withEntries.filter(({ search }) => search !== undefined);
@@ -129,29 +129,29 @@ function plainIndexes(rules: readonly IndexRules[]): ReadonlyMap<string, Index> 
   return plain;
 }
 
-const known = new WeakMap<Bucket, BucketRules>();
+const rulesCache = new WeakMap<Bucket, BucketRules>();
 
-export function rulesOf(bucket: Bucket): BucketRules {
-  let rules = known.get(bucket);
+export function bucketRulesOf(bucket: Bucket): BucketRules {
+  let rules = rulesCache.get(bucket);
   if (rules === undefined) {
     rules = new BucketRules(bucket);
-    known.set(bucket, rules);
+    rulesCache.set(bucket, rules);
   }
   return rules;
 }
 
 /** Returns the validator that a write has to pass, if any. */
 export function validatorOf(bucket: Bucket | undefined, isBypassed = false): Validator | undefined {
-  return bucket === undefined || isBypassed ? undefined : rulesOf(bucket).validator;
+  return bucket === undefined || isBypassed ? undefined : bucketRulesOf(bucket).validator;
 }
 
 /** Up to this many keys are searched linearly instead of through a Set. */
-const FEW = 16;
+const LINEAR_SEARCH_MAX = 16;
 
 /** Returns the elements of `keys` that are not in `others`. */
-export function without(keys: readonly Key[], others: readonly Key[]): readonly Key[] {
+export function keysNotIn(keys: readonly Key[], others: readonly Key[]): readonly Key[] {
   if (others.length === 0) return keys;
-  if (others.length <= FEW) return keys.filter((key) => !others.includes(key));
+  if (others.length <= LINEAR_SEARCH_MAX) return keys.filter((key) => !others.includes(key));
   const all = new Set(others);
   return keys.filter((key) => !all.has(key));
 }

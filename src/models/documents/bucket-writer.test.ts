@@ -4,10 +4,10 @@ import { checkDocumentRows } from "../../../test/support/document-rows.ts";
 import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
-import { BucketWriter, documentAt, idKeyOf, withId } from "./bucket-writer.ts";
+import { BucketWriter, documentAt, idKeyOf, withIdFirst } from "./bucket-writer.ts";
 import type { WrittenDocument } from "./bucket-writer.ts";
 import { withIndex } from "./bucket.ts";
-import { BucketCatalog, takeId } from "./catalog.ts";
+import { BucketCatalog, allocateCatalogId } from "./catalog.ts";
 import { defineIndex } from "./define-index.ts";
 
 async function fixture() {
@@ -18,7 +18,7 @@ async function fixture() {
     const bucket = catalog.create(tx, place);
     const index = defineIndex(bucket, { key: documentOf({ a: 1 }), isUnique: true });
     assert.ok(index);
-    catalog.save(tx, withIndex(bucket, { ...index, state: "ready", id: takeId(tx) }));
+    catalog.save(tx, withIndex(bucket, { ...index, state: "ready", id: allocateCatalogId(tx) }));
   });
   const written: WrittenDocument[] = [];
   const write = (work: (writer: BucketWriter) => void): void => {
@@ -70,12 +70,12 @@ test("a writer rejects duplicate keys and reports their values", async () => {
   await shard.close();
 });
 
-test("withId() puts the _id first and rejects invalid ids", () => {
+test("withIdFirst() puts the _id first and rejects invalid ids", () => {
   const newId = () => 9;
-  assert.deepEqual(withId(encoded({ a: 1 }), newId), encoded({ _id: 9, a: 1 }));
-  const moved = withId(encoded({ a: 1, _id: 2, b: 3 }), newId);
+  assert.deepEqual(withIdFirst(encoded({ a: 1 }), newId), encoded({ _id: 9, a: 1 }));
+  const moved = withIdFirst(encoded({ a: 1, _id: 2, b: 3 }), newId);
   assert.deepEqual(moved, encoded({ _id: 2, a: 1, b: 3 }));
   const isBad = (code: number) => (error: unknown) => mongoCodeOf(error) === code;
-  assert.throws(() => withId(encoded({ _id: [1] }), newId), isBad(53));
-  assert.throws(() => withId(encoded({ _id: { $a: 1 } }), newId), isBad(52));
+  assert.throws(() => withIdFirst(encoded({ _id: [1] }), newId), isBad(53));
+  assert.throws(() => withIdFirst(encoded({ _id: { $a: 1 } }), newId), isBad(52));
 });

@@ -16,28 +16,28 @@ import { buildBsonDocument } from "../../bson/write.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { rulesOf, without } from "./bucket-rules.ts";
+import { bucketRulesOf, keysNotIn } from "./bucket-rules.ts";
 import type { BucketRules, IndexRules } from "./bucket-rules.ts";
-import { withArrayAt, withIndex } from "./bucket.ts";
+import { withArrayDepth, withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { cappedLimits, CappedOrder } from "./capped.ts";
-import { duplicateKey } from "./duplicate-key.ts";
-import { addFigures } from "./figures.ts";
+import { duplicateKeyError } from "./duplicate-key.ts";
+import { addToBucketTotals } from "./figures.ts";
 import type { DocumentKeys } from "./index-keys.ts";
-import { lacksUniqueEntries, reachedBy } from "./rebuilt-index.ts";
+import { lacksUniqueEntries, indexBuildPosition } from "./rebuilt-index.ts";
 import type { VectorChange, VectorRows } from "./vector/vector-rows.ts";
 import {
-  buildKey,
-  CHECKING,
-  documentsHead,
-  entriesHead,
+  indexBuildKey,
+  UNIQUE_CHECK_MARKER,
+  documentRowPrefix,
+  indexEntryPrefix,
   entryValue,
-  HEAD_BYTES,
+  ROW_PREFIX_BYTES,
   ID_KEY_BYTES_MAX,
-  idKeyAt,
-  rangeOf,
-  removedHead,
-  shortKey,
+  idKeyOffset,
+  rowRangeOfPrefix,
+  removedEntryPrefix,
+  shortenKey,
 } from "./rows.ts";
 
 /** The maximum size of a document in bytes, as in MongoDB. */
@@ -47,16 +47,16 @@ export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 const CHECKED_ENTRIES = 64;
 
 /** The maximum number of documents and bytes that are indexed in a single operation. */
-export const SMALL_DOCUMENTS = 500;
-export const SMALL_BYTES = 500_000;
+export const INLINE_BUILD_DOCUMENTS_MAX = 500;
+export const INLINE_BUILD_BYTES_MAX = 500_000;
 
 /**
  * Once an operation has inserted into and evicted from a capped bucket this many bytes, its further
  * evictions are marked with `WrittenDocument.isBrief`.
  */
-const SHOWN_BYTES_MAX = 4 * 1024 * 1024;
+const CAPPED_CHANGE_BYTES_MAX = 4 * 1024 * 1024;
 
-export const idName = Buffer.from("_id");
+export const idFieldName = Buffer.from("_id");
 
 /** A document that was written. */
 export interface WrittenDocument {
@@ -98,14 +98,14 @@ export class BucketWriter {
   constructor(options: BucketWriterOptions) {
     this.#options = options;
     this.#bucket = options.bucket;
-    this.#rules = rulesOf(options.bucket);
-    this.#head = documentsHead(options.bucket.id);
+    this.#rules = bucketRulesOf(options.bucket);
+    this.#head = documentRowPrefix(options.bucket.id);
     const limits = cappedLimits(options.bucket.settings);
     this.#order = limits && new CappedOrder(options.tx, options.bucket.id, limits);
   }
 
   /**
-   * Inserts a document whose first field is its _id (see withId()). Throws DuplicateKey on a
+   * Inserts a document whose first field is its _id (see withIdFirst()). Throws DuplicateKey on a
    * conflict. With `hasNewId`, the id was just generated, so the check for a duplicate id is
    * skipped.
    */
@@ -114,7 +114,8 @@ export class BucketWriter {
     this.#check(document);
     const idKey = idKeyOf(document);
     const row = this.#head + idKey;
-    if (!hasNewId && tx.get(row) !== undefined) throw duplicateId(this.#options.fullName, document);
+    if (!hasNewId && tx.get(row) !== undefined)
+      throw duplicateIdError(this.#options.fullName, document);
     for (const index of this.#rules.withEntries) {
       this.#change(index, { idKey, document, before: undefined });
     }
@@ -138,7 +139,7 @@ export class BucketWriter {
       const oldest = order.takeExcess({ documents, bytes: this.#bytes });
       if (oldest === undefined) return;
       this.#movedBytes += oldest.length;
-      this.delete(oldest, this.#movedBytes > SHOWN_BYTES_MAX);
+      this.delete(oldest, this.#movedBytes > CAPPED_CHANGE_BYTES_MAX);
     }
   }
 
@@ -207,15 +208,19 @@ export class BucketWriter {
     const { tx, bucket, fullName } = this.#options;
     const rules = this.#rules.indexes.find(({ index }) => index.id === indexId);
     if (rules?.index.isUnique !== true) return undefined;
-    const head = entriesHead(indexId);
+    const head = indexEntryPrefix(indexId);
     let last: Key | undefined;
     let count = 0;
-    for (const [row, value] of tx.range(head + from, rangeOf(head).end)) {
-      const at = idKeyAt(row, value);
-      const key = row.slice(HEAD_BYTES, at);
+    for (const [row, value] of tx.range(head + from, rowRangeOfPrefix(head).end)) {
+      const at = idKeyOffset(row, value);
+      const key = row.slice(ROW_PREFIX_BYTES, at);
       if (key === last) {
         const values = rules.finder.valuesOf(must(documentAt(tx, bucket.id, row.slice(at))), key);
-        throw duplicateKey(fullName, { index: rules.index.name, pattern: rules.index.key, values });
+        throw duplicateKeyError(fullName, {
+          index: rules.index.name,
+          pattern: rules.index.key,
+          values,
+        });
       }
       if (++count % CHECKED_ENTRIES === 0 && isOver()) return key;
       last = key;
@@ -228,7 +233,7 @@ export class BucketWriter {
     const { tx, catalog, bucket } = this.#options;
     const documents = this.counts.inserted - this.counts.deleted;
     this.#order?.finish();
-    addFigures(tx, bucket.id, { documents, bytes: this.#bytes });
+    addToBucketTotals(tx, bucket.id, { documents, bytes: this.#bytes });
     // Saving the definition records that stale entries are now mixed with new ones, so that the
     // version that wrote the stale entries does not trust the index either.
     const isStale = bucket.indexes.some((index) => index.hasStaleEntries);
@@ -278,8 +283,8 @@ export class BucketWriter {
     if (before !== undefined && rules.hasSameKeys(before, document)) return;
     const found = rules.keysOf(document);
     const old = before === undefined ? noKeys : rules.storedKeysOf(before);
-    const head = entriesHead(rules.index.id);
-    const added = without(found.keys, old);
+    const head = indexEntryPrefix(rules.index.id);
+    const added = keysNotIn(found.keys, old);
     if (added.length > 0) {
       const { isUnique, preparesUnique } = rules.index;
       if ((isUnique || preparesUnique) && change.isOld !== true && rules.search === undefined) {
@@ -288,16 +293,16 @@ export class BucketWriter {
       const value = entryValue(idKey);
       for (const key of added) tx.put(joinKey(head, key + idKey), value);
     }
-    for (const key of without(old, found.keys)) this.#removeEntry(rules.index, key + idKey);
+    for (const key of keysNotIn(old, found.keys)) this.#removeEntry(rules.index, key + idKey);
     this.#noteShape(rules, found);
   }
 
   #removeEntry({ id, state }: Index, entry: Key): void {
     const { tx } = this.#options;
-    tx.delete(entriesHead(id) + entry);
+    tx.delete(indexEntryPrefix(id) + entry);
     if (state !== "building") return;
     // The build may have read the document, and be about to add the entry: see index-fill.ts.
-    const row = removedHead(id) + entry;
+    const row = removedEntryPrefix(id) + entry;
     tx.put(row, noValue);
     tx.useReserve(2 * row.length);
   }
@@ -308,10 +313,10 @@ export class BucketWriter {
   ): void {
     if (lacksUniqueEntries(this.#options.tx, index)) this.#addRemainingEntries(index);
     for (const key of entry.keys) {
-      const start = entriesHead(index.id) + key;
+      const start = indexEntryPrefix(index.id) + key;
       for (const [row, value] of this.#options.tx.range(start, keyAfterPrefix(start))) {
-        if (row.slice(idKeyAt(row, value)) === entry.idKey) continue;
-        throw duplicateKey(this.#options.fullName, {
+        if (row.slice(idKeyOffset(row, value)) === entry.idKey) continue;
+        throw duplicateKeyError(this.#options.fullName, {
           index: index.name,
           pattern: index.key,
           values: finder.valuesOf(entry.document, key),
@@ -331,16 +336,20 @@ export class BucketWriter {
       return new CronosError("OVERLOADED", `Cannot add a key to ${fullName} now: ${state}`);
     };
     if (index.hasStaleEntries === true) throw refusal();
-    const reached = reachedBy(tx, index);
+    const reached = indexBuildPosition(tx, index);
     const start = reached === undefined ? this.#head : `${this.#head}${reached}\0`;
     const documents: Buffer[] = [];
     let bytes = 0;
-    for (const [, value] of tx.range(start, rangeOf(this.#head).end)) {
+    for (const [, value] of tx.range(start, rowRangeOfPrefix(this.#head).end)) {
       bytes += value.length;
-      if (documents.push(asBuffer(value)) > SMALL_DOCUMENTS || bytes > SMALL_BYTES) throw refusal();
+      if (
+        documents.push(asBuffer(value)) > INLINE_BUILD_DOCUMENTS_MAX ||
+        bytes > INLINE_BUILD_BYTES_MAX
+      )
+        throw refusal();
     }
     for (const document of documents) this.addEntries(document, index.id);
-    tx.put(buildKey(index.id), Buffer.from(CHECKING, "latin1"));
+    tx.put(indexBuildKey(index.id), Buffer.from(UNIQUE_CHECK_MARKER, "latin1"));
   }
 
   /**
@@ -351,7 +360,7 @@ export class BucketWriter {
     if (multikey === undefined && !hasLongKeys) return;
     const now = this.#bucket.indexes.find(({ id }) => id === index.id);
     if (now === undefined) return;
-    const fields = now.fields.map((field, at) => withArrayAt(field, multikey?.[at] ?? 0));
+    const fields = now.fields.map((field, at) => withArrayDepth(field, multikey?.[at] ?? 0));
     const isNew = fields.some((field, at) => field !== now.fields[at]);
     if (!isNew && (now.hasLongKeys || !hasLongKeys)) return;
     const changed = { ...now, fields, hasLongKeys: now.hasLongKeys || hasLongKeys };
@@ -365,17 +374,20 @@ const idPattern: BsonDocument = new Map([["_id", 1]]);
 
 /** Returns the order-preserving key of the document's _id, which must exist. */
 export function idKeyOf(document: Buffer): Key {
-  return shortKey(orderedKeyOfRaw(findElement(document, 0, idName) as never), ID_KEY_BYTES_MAX);
+  return shortenKey(
+    orderedKeyOfRaw(findElement(document, 0, idFieldName) as never),
+    ID_KEY_BYTES_MAX,
+  );
 }
 
 /** Returns the key of the row that stores the document, which must have an _id. */
-export function rowOf({ id }: Bucket, document: Buffer): Key {
-  return joinKey(documentsHead(id), idKeyOf(document));
+export function documentRowKey({ id }: Bucket, document: Buffer): Key {
+  return joinKey(documentRowPrefix(id), idKeyOf(document));
 }
 
-export function duplicateId(fullName: string, document: Buffer): CronosError {
-  const values = [readValue(findElement(document, 0, idName) as never)];
-  return duplicateKey(fullName, { index: "_id_", pattern: idPattern, values });
+export function duplicateIdError(fullName: string, document: Buffer): CronosError {
+  const values = [readValue(findElement(document, 0, idFieldName) as never)];
+  return duplicateKeyError(fullName, { index: "_id_", pattern: idPattern, values });
 }
 
 /** Types that an _id cannot have. */
@@ -394,8 +406,8 @@ export function withNewId(document: Buffer, id: BsonValue): Buffer {
 }
 
 /** Returns the document with _id as its first field. Generates an _id if there is none. */
-export function withId(document: Buffer, newId: () => BsonValue): Buffer {
-  const found = findElement(document, 0, idName);
+export function withIdFirst(document: Buffer, newId: () => BsonValue): Buffer {
+  const found = findElement(document, 0, idFieldName);
   if (found === undefined) return withNewId(document, newId());
   const bad = badIdTypes.get(found.type);
   if (bad !== undefined) {
@@ -427,6 +439,6 @@ export function documentAt(
   bucketId: number,
   idKey: Key,
 ): Buffer | undefined {
-  const value = view.get(documentsHead(bucketId) + idKey);
+  const value = view.get(documentRowPrefix(bucketId) + idKey);
   return value === undefined ? undefined : asBuffer(value);
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
-import { decodeBucket, encodeBucket, fieldsOf, withIndex } from "./bucket.ts";
+import { decodeBucket, encodeBucket, indexFieldsOf, withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 
 const index: Index = {
@@ -59,7 +59,7 @@ test("withIndex() adds an index or replaces the index with the same id", () => {
 
 test("special kinds of indexes have no fields", () => {
   for (const key of [{ a: "text" }, { a: 1, b: "2dsphere" }, { "$**": 1 }]) {
-    assert.deepEqual(fieldsOf(documentOf(key)), []);
+    assert.deepEqual(indexFieldsOf(documentOf(key)), []);
   }
-  assert.equal(fieldsOf(documentOf({ a: "hashed" })).length, 1);
+  assert.equal(indexFieldsOf(documentOf({ a: "hashed" })).length, 1);
 });

@@ -10,7 +10,7 @@ import { decodePlacement, encodePlacement } from "./placement.ts";
 import type { BucketPlacement } from "./placement.ts";
 import { entriesVersionOf } from "./search/entries-version.ts";
 import { decodeCollation, encodeCollation } from "./stored-collation.ts";
-import { storedDefinition } from "./text-definition.ts";
+import { normalizeIndexDefinition } from "./text-definition.ts";
 
 export interface IndexField {
   readonly path: string;
@@ -89,10 +89,10 @@ export interface Bucket {
 }
 
 /** Returns the fields of a key pattern, or an empty list for special index types. */
-export function fieldsOf(key: BsonDocument): readonly IndexField[] {
+export function indexFieldsOf(key: BsonDocument): readonly IndexField[] {
   const fields: IndexField[] = [];
   for (const [path, direction] of key) {
-    const number = directionOf(direction);
+    const number = indexDirectionOf(direction);
     if (number === undefined || path.includes("$**")) return [];
     fields.push({ path, isDescending: number < 0, isMultikey: false });
   }
@@ -103,7 +103,7 @@ export function fieldsOf(key: BsonDocument): readonly IndexField[] {
  * Returns whether the index stores entry rows. Vector indexes store another kind of row, and
  * wildcard indexes store nothing.
  */
-export function hasEntries({ fields, key }: Index): boolean {
+export function hasIndexEntries({ fields, key }: Index): boolean {
   return fields.length > 0 || entriesVersionOf(key) !== undefined;
 }
 
@@ -111,7 +111,7 @@ export function hasEntries({ fields, key }: Index): boolean {
  * Converts a direction in a key pattern to a number; "hashed" counts as ascending. Returns
  * undefined for special index types.
  */
-export function directionOf(direction: BsonValue): number | undefined {
+export function indexDirectionOf(direction: BsonValue): number | undefined {
   if (typeof direction === "number") return direction;
   if (typeof direction === "bigint") return Number(direction);
   if (direction === "hashed") return 1;
@@ -130,7 +130,7 @@ export function withIndex(bucket: Bucket, index: Index): Bucket {
  * Returns the field updated for an array found at `depth`, where 0 means no array. Returns the same
  * object if nothing changes.
  */
-export function withArrayAt(field: IndexField, depth: number): IndexField {
+export function withArrayDepth(field: IndexField, depth: number): IndexField {
   const { path, isDescending, isMultikey, arrayDepth = Number.POSITIVE_INFINITY } = field;
   if (depth <= (isMultikey ? arrayDepth : 0)) return field;
   const multikey = { path, isDescending, isMultikey: true };
@@ -138,12 +138,12 @@ export function withArrayAt(field: IndexField, depth: number): IndexField {
 }
 
 /** Returns a copy of `bucket` with the multikey and long-key flags of `other` merged in. */
-export function withShapeOf(bucket: Bucket, other: Bucket): Bucket {
+export function mergeIndexFlags(bucket: Bucket, other: Bucket): Bucket {
   const indexes = bucket.indexes.map((index) => {
     const known = other.indexes.find(({ id }) => id === index.id) ?? index;
     const fields = index.fields.map((field, at) => {
       const { isMultikey, arrayDepth = Number.POSITIVE_INFINITY } = known.fields[at] ?? field;
-      return withArrayAt(field, isMultikey ? arrayDepth : 0);
+      return withArrayDepth(field, isMultikey ? arrayDepth : 0);
     });
     return { ...index, fields, hasLongKeys: index.hasLongKeys || known.hasLongKeys };
   });
@@ -227,11 +227,14 @@ export function decodeBucket(bytes: Buffer, namespaceId: number, name: string): 
 function decodeIndex(row: BsonDocument): Index {
   const stored = { key: row.get("key") as BsonDocument, others: documentIn(row, "others") };
   // Earlier versions stored the fields of a text index in its key pattern.
-  const { key, others } = storedDefinition(stored);
+  const { key, others } = normalizeIndexDefinition(stored);
   const flags = row.get("multikey") as readonly boolean[] | undefined;
   const depths = row.get("depths") as readonly number[] | undefined;
-  const fields = fieldsOf(key).map((field, at) => {
-    return withArrayAt(field, flags?.[at] === true ? depths?.[at] || Number.POSITIVE_INFINITY : 0);
+  const fields = indexFieldsOf(key).map((field, at) => {
+    return withArrayDepth(
+      field,
+      flags?.[at] === true ? depths?.[at] || Number.POSITIVE_INFINITY : 0,
+    );
   });
   return {
     id: row.get("id") as number,
@@ -268,7 +271,7 @@ function decodeState(
 }
 
 /** Returns a copy of the index with the outcome of its build. */
-export function built(index: Index, state: "ready" | "failed", error?: string): Index {
+export function withBuildOutcome(index: Index, state: "ready" | "failed", error?: string): Index {
   return { ...index, state, error, isRebuilding: false, hasStaleEntries: false };
 }
 
@@ -279,5 +282,5 @@ function documentIn(row: BsonDocument, name: string): BsonDocument | undefined {
 
 function numberIn(row: BsonDocument, name: string): number | undefined {
   const value = row.get(name);
-  return value === undefined ? undefined : directionOf(value);
+  return value === undefined ? undefined : indexDirectionOf(value);
 }

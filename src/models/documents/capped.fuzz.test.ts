@@ -8,10 +8,10 @@ import { rounds } from "../../../test/support/torture.ts";
 import { resultsWithoutPauses } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { BucketWriter, idKeyOf } from "./bucket-writer.ts";
-import { EXTRA_REMOVALS_MAX, inInsertionOrder } from "./capped.ts";
-import { BucketCatalog, defaultSettings } from "./catalog.ts";
-import { figuresOf } from "./figures.ts";
-import { orderHead, positionsHead, rangeOf } from "./rows.ts";
+import { EXTRA_REMOVALS_MAX, idsInInsertionOrder } from "./capped.ts";
+import { BucketCatalog, defaultBucketSettings } from "./catalog.ts";
+import { readBucketTotals } from "./figures.ts";
+import { cappedOrderPrefix, cappedPositionPrefix, rowRangeOfPrefix } from "./rows.ts";
 
 /** Creates a bucket whose `old` documents have no positions, as earlier versions wrote them. */
 async function fixture(limits: object, old: readonly Buffer[]) {
@@ -20,7 +20,7 @@ async function fixture(limits: object, old: readonly Buffer[]) {
   const place = { namespaceId: 1, name: "b", uuid: Buffer.alloc(16) };
   const plain = shard.run((tx) => catalog.create(tx, place));
   const others = documentOf({ capped: true, ...limits });
-  const capped = { ...plain, settings: { ...defaultSettings, others } };
+  const capped = { ...plain, settings: { ...defaultBucketSettings, others } };
   const write = (work: (writer: BucketWriter) => void, bucket = capped): void => {
     shard.run((tx: Transaction) => {
       const writer = new BucketWriter({ tx, catalog, bucket, fullName: "n.b" });
@@ -60,13 +60,18 @@ test("a capped bucket has the newest documents that fit, in the order of inserti
         for (const each of operation) apply(writer, encoded({ ...each.document }), each.isDelete);
       });
       const ids = (reverse: boolean) => {
-        return [...resultsWithoutPauses(inInsertionOrder(shard.tip, capped.id, reverse))];
+        return [...resultsWithoutPauses(idsInInsertionOrder(shard.tip, capped.id, reverse))];
       };
       assert.deepEqual([ids(false), ids(true).toReversed()], [list.map(idKeyOf), ids(false)]);
-      assert.deepEqual(figuresOf(shard.tip, capped.id), { documents: list.length, bytes: bytes() });
+      assert.deepEqual(readBucketTotals(shard.tip, capped.id), {
+        documents: list.length,
+        bytes: bytes(),
+      });
     }
     shard.run((tx) => catalog.drop(tx, capped));
-    const ranges = [orderHead(capped.id), positionsHead(capped.id)].map(rangeOf);
+    const ranges = [cappedOrderPrefix(capped.id), cappedPositionPrefix(capped.id)].map(
+      rowRangeOfPrefix,
+    );
     assert.deepEqual(
       ranges.flatMap(({ start, end }) => [...shard.tip.range(start, end)]),
       [],
@@ -81,7 +86,7 @@ test("a bucket far above its limit shrinks in operations of bounded size", async
   const { shard, capped, write } = await fixture({ size: 1e6, max: 2 }, old);
   const counts = [-1, -2].map((_id) => {
     write((writer) => writer.insert(encoded({ _id })));
-    return figuresOf(shard.tip, capped.id).documents;
+    return readBucketTotals(shard.tip, capped.id).documents;
   });
   assert.deepEqual(counts, [10, 2]);
   await shard.close();

@@ -16,10 +16,16 @@ import type { BsonDocument } from "../../bson/types.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { directionOf } from "./bucket.ts";
-import { figuresOf } from "./figures.ts";
-import type { Figures } from "./figures.ts";
-import { documentsHead, HEAD_BYTES, orderHead, positionsHead, rangeOf } from "./rows.ts";
+import { indexDirectionOf } from "./bucket.ts";
+import { readBucketTotals } from "./figures.ts";
+import type { BucketTotals } from "./figures.ts";
+import {
+  documentRowPrefix,
+  ROW_PREFIX_BYTES,
+  cappedOrderPrefix,
+  cappedPositionPrefix,
+  rowRangeOfPrefix,
+} from "./rows.ts";
 
 export interface CappedLimits {
   readonly bytesMax: number;
@@ -44,7 +50,9 @@ export function cappedLimits(options: {
 }): CappedLimits | undefined {
   const { others } = options;
   if (others?.get("capped") !== true) return undefined;
-  const [size = 0, max = 0] = ["size", "max"].map((name) => directionOf(others.get(name) ?? null));
+  const [size = 0, max = 0] = ["size", "max"].map((name) =>
+    indexDirectionOf(others.get(name) ?? null),
+  );
   return { bytesMax: size > 0 ? size : Infinity, documentsMax: max > 0 ? max : undefined };
 }
 
@@ -56,9 +64,9 @@ interface State {
 }
 
 function stateOf(view: ReadView, bucketId: number): State {
-  const value = view.get(positionsHead(bucketId));
+  const value = view.get(cappedPositionPrefix(bucketId));
   if (value === undefined) {
-    return { first: 0, next: 0, oldCount: figuresOf(view, bucketId).documents, oldFrom: "" };
+    return { first: 0, next: 0, oldCount: readBucketTotals(view, bucketId).documents, oldFrom: "" };
   }
   const row = asBuffer(value);
   const at = (index: number): number => row.readUIntLE(index * NUMBER_BYTES, NUMBER_BYTES);
@@ -67,12 +75,18 @@ function stateOf(view: ReadView, bucketId: number): State {
 }
 
 /** Yields the id keys of a capped bucket, oldest first unless `reverse` is set. */
-export function* inInsertionOrder(view: ReadView, bucketId: number, reverse = false): Steps<Key> {
+export function* idsInInsertionOrder(
+  view: ReadView,
+  bucketId: number,
+  reverse = false,
+): Steps<Key> {
   const state = stateOf(view, bucketId);
-  const head = orderHead(bucketId);
+  const head = cappedOrderPrefix(bucketId);
   if (!reverse) yield* oldIds(view, bucketId, { ...state, reverse });
   let steps = 0;
-  for (const [, idKey] of view.range(head + keyU48(state.first), rangeOf(head).end, { reverse })) {
+  for (const [, idKey] of view.range(head + keyU48(state.first), rowRangeOfPrefix(head).end, {
+    reverse,
+  })) {
     if (++steps % STEP_ROWS === 0) yield undefined;
     yield keyFromBytes(asBuffer(idKey));
   }
@@ -85,12 +99,12 @@ function* oldIds(
   { oldCount, oldFrom, reverse }: State & { readonly reverse: boolean },
 ): Steps<Key> {
   if (oldCount === 0) return;
-  const head = documentsHead(bucketId);
-  const positions = positionsHead(bucketId);
+  const head = documentRowPrefix(bucketId);
+  const positions = cappedPositionPrefix(bucketId);
   let steps = 0;
-  for (const [row] of view.range(head + oldFrom, rangeOf(head).end, { reverse })) {
+  for (const [row] of view.range(head + oldFrom, rowRangeOfPrefix(head).end, { reverse })) {
     if (++steps % STEP_ROWS === 0) yield undefined;
-    const idKey = row.slice(HEAD_BYTES);
+    const idKey = row.slice(ROW_PREFIX_BYTES);
     if (view.get(positions + idKey) === undefined) yield idKey;
   }
 }
@@ -104,7 +118,7 @@ export class CappedOrder {
   readonly #bucketId: number;
   readonly #limits: CappedLimits;
   #state: State | undefined;
-  #figures: Figures | undefined;
+  #stats: BucketTotals | undefined;
   #isChanged = false;
   /** The number of documents and bytes that this operation may still evict. */
   #removals = EXTRA_REMOVALS_MAX;
@@ -119,16 +133,20 @@ export class CappedOrder {
   /**
    * The state is read lazily, because reading it makes a transaction conflict with every insert.
    */
-  get #own(): State {
+  get #loadedState(): State {
     return (this.#state ??= stateOf(this.#tx, this.#bucketId));
   }
 
   add(idKey: Key): void {
     const tx = this.#tx;
     const id = this.#bucketId;
-    const position = this.#own.next++;
-    tx.put(orderHead(id) + keyU48(position), keyToBytes(idKey));
-    tx.reserve(positionsHead(id) + idKey, NUMBER_BYTES).writeUIntLE(position, 0, NUMBER_BYTES);
+    const position = this.#loadedState.next++;
+    tx.put(cappedOrderPrefix(id) + keyU48(position), keyToBytes(idKey));
+    tx.reserve(cappedPositionPrefix(id) + idKey, NUMBER_BYTES).writeUIntLE(
+      position,
+      0,
+      NUMBER_BYTES,
+    );
     this.#removals++;
     this.#isChanged = true;
   }
@@ -136,14 +154,14 @@ export class CappedOrder {
   remove(idKey: Key): void {
     const tx = this.#tx;
     const id = this.#bucketId;
-    const value = tx.get(positionsHead(id) + idKey);
+    const value = tx.get(cappedPositionPrefix(id) + idKey);
     if (value === undefined) {
-      this.#own.oldCount--;
+      this.#loadedState.oldCount--;
       this.#isChanged = true;
       return;
     }
-    tx.delete(orderHead(id) + keyU48(asBuffer(value).readUIntLE(0, NUMBER_BYTES)));
-    tx.delete(positionsHead(id) + idKey);
+    tx.delete(cappedOrderPrefix(id) + keyU48(asBuffer(value).readUIntLE(0, NUMBER_BYTES)));
+    tx.delete(cappedPositionPrefix(id) + idKey);
   }
 
   /**
@@ -151,17 +169,17 @@ export class CappedOrder {
    * The caller must delete that document. The newest document is never evicted, even if it alone
    * exceeds the limit.
    */
-  takeExcess(added: Figures): Buffer | undefined {
+  takeExcess(added: BucketTotals): Buffer | undefined {
     const tx = this.#tx;
     const id = this.#bucketId;
     const { bytesMax, documentsMax = Infinity } = this.#limits;
-    const before = (this.#figures ??= figuresOf(tx, id));
+    const before = (this.#stats ??= readBucketTotals(tx, id));
     const documents = before.documents + added.documents;
     const isOver = documents > documentsMax || before.bytes + added.bytes > bytesMax;
     const mayRemove = documents > 1 && this.#removals > 0 && this.#removedBytes > 0;
     if (!isOver || !mayRemove) return undefined;
     const idKey = this.#oldest();
-    const document = idKey === undefined ? undefined : tx.get(documentsHead(id) + idKey);
+    const document = idKey === undefined ? undefined : tx.get(documentRowPrefix(id) + idKey);
     this.#removals--;
     this.#removedBytes -= document?.length ?? 0;
     return document && asBuffer(document);
@@ -171,30 +189,35 @@ export class CappedOrder {
   #oldest(): Key | undefined {
     const tx = this.#tx;
     const id = this.#bucketId;
-    const state = this.#own;
+    const state = this.#loadedState;
     for (const idKey of oldIds(tx, id, { ...state, reverse: false })) {
       if (idKey !== undefined) return (state.oldFrom = idKey);
     }
-    const head = orderHead(id);
+    const head = cappedOrderPrefix(id);
     const start = head + keyU48(state.first);
     const value = tx.get(start);
-    const [row] = value ? [[start, value] as const] : tx.range(start, rangeOf(head).end, one);
+    const [row] = value
+      ? [[start, value] as const]
+      : tx.range(start, rowRangeOfPrefix(head).end, one);
     if (row === undefined) return undefined;
-    state.first = readKeyU48(row[0], HEAD_BYTES) + 1;
+    state.first = readKeyU48(row[0], ROW_PREFIX_BYTES) + 1;
     return keyFromBytes(asBuffer(row[1]));
   }
 
   finish(): void {
     if (!this.#isChanged) return;
-    const { first, next, oldCount, oldFrom } = this.#own;
+    const { first, next, oldCount, oldFrom } = this.#loadedState;
     const from = oldCount === 0 ? "" : oldFrom;
-    const row = this.#tx.reserve(positionsHead(this.#bucketId), 3 * NUMBER_BYTES + from.length);
+    const row = this.#tx.reserve(
+      cappedPositionPrefix(this.#bucketId),
+      3 * NUMBER_BYTES + from.length,
+    );
     for (const [at, number] of [first, next, oldCount].entries()) {
       row.writeUIntLE(number, at * NUMBER_BYTES, NUMBER_BYTES);
     }
     row.write(from, 3 * NUMBER_BYTES, "latin1");
     // Deleting must work on a full disk.
-    this.#tx.useReserve(HEAD_BYTES + row.length);
+    this.#tx.useReserve(ROW_PREFIX_BYTES + row.length);
   }
 }
 

@@ -9,36 +9,36 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { decodeBucket, encodeBucket, withShapeOf } from "./bucket.ts";
+import { decodeBucket, encodeBucket, mergeIndexFlags } from "./bucket.ts";
 import type { Bucket, BucketSettings } from "./bucket.ts";
-import { figuresOf } from "./figures.ts";
+import { readBucketTotals } from "./figures.ts";
 import { checkLayout, rowIdsOf } from "./placement-rules.ts";
-import { bucketAway, placementOf } from "./placement.ts";
+import { bucketMovedError, placementOf } from "./placement.ts";
 import { viewForDefinitions } from "./query-views.ts";
 import {
-  batchKey,
+  indexBatchKey,
   bucketKey,
-  bucketsOf,
-  buildKey,
-  documentsHead,
-  entriesHead,
-  figuresKey,
+  bucketDefinitionRange,
+  indexBuildKey,
+  documentRowPrefix,
+  indexEntryPrefix,
+  bucketTotalsKey,
   nextIdKey,
-  orderHead,
-  positionsHead,
-  rangeOf,
+  cappedOrderPrefix,
+  cappedPositionPrefix,
+  rowRangeOfPrefix,
   readBucketKey,
-  removedHead,
-  vectorsHead,
+  removedEntryPrefix,
+  vectorRowPrefix,
 } from "./rows.ts";
 
 const FIRST_ID = 1;
 const UUID_BYTES = 16;
 export const NAME_BYTES_MAX = 255;
 /** The maximum number of decoded definitions in the cache. */
-const KNOWN_MAX = 10_000;
+const CACHED_DEFINITIONS_MAX = 10_000;
 
-export const defaultSettings: BucketSettings = {
+export const defaultBucketSettings: BucketSettings = {
   collation: undefined,
   validator: undefined,
   validationLevel: "strict",
@@ -46,13 +46,13 @@ export const defaultSettings: BucketSettings = {
   others: undefined,
 };
 
-interface Known {
+interface CachedDefinition {
   readonly bytes: Buffer;
   readonly bucket: Bucket;
 }
 
 export class BucketCatalog {
-  readonly #known = new Map<Key, Known>();
+  readonly #cache = new Map<Key, CachedDefinition>();
   readonly #onChanged: () => void;
 
   /** `onChanged` is called when definitions have changed. */
@@ -72,24 +72,24 @@ export class BucketCatalog {
     const now = this.find(view, bucket.namespaceId, bucket.name);
     if (now?.placement === undefined) return now;
     const isSame = String(now.placement.shards) === String(placementOf(bucket).shards);
-    if (now.id !== bucket.id || !isSame) throw bucketAway(bucket.name);
+    if (now.id !== bucket.id || !isSame) throw bucketMovedError(bucket.name);
     return now;
   }
 
   /** Yields the buckets of one namespace or of all namespaces, sorted by name within each. */
   *list(view: ReadView, namespaceId?: number): Iterable<Bucket> {
-    const { start, end } = bucketsOf(namespaceId);
+    const { start, end } = bucketDefinitionRange(namespaceId);
     for (const [key, bytes] of view.range(start, end)) yield this.#decode(key, bytes);
   }
 
   #decode(key: Key, value: Uint8Array): Bucket {
     const bytes = asBuffer(value);
-    const known = this.#known.get(key);
+    const known = this.#cache.get(key);
     if (known !== undefined && known.bytes.equals(bytes)) return known.bucket;
     const { namespaceId, name } = readBucketKey(key);
     const bucket = decodeBucket(bytes, namespaceId, name);
-    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
-    this.#known.set(key, { bytes: Buffer.from(bytes), bucket });
+    if (this.#cache.size >= CACHED_DEFINITIONS_MAX) this.#cache.clear();
+    this.#cache.set(key, { bytes: Buffer.from(bytes), bucket });
     return bucket;
   }
 
@@ -97,11 +97,11 @@ export class BucketCatalog {
   create(
     tx: Transaction,
     place: { readonly namespaceId: number; readonly name: string; readonly uuid: Buffer },
-    settings: BucketSettings = defaultSettings,
+    settings: BucketSettings = defaultBucketSettings,
   ): Bucket {
     checkName(place.name);
     const state = { indexes: [], isRemoved: false, hasLongIds: false };
-    const bucket = { id: takeId(tx), ...place, settings, ...state };
+    const bucket = { id: allocateCatalogId(tx), ...place, settings, ...state };
     this.save(tx, bucket);
     return bucket;
   }
@@ -121,7 +121,7 @@ export class BucketCatalog {
    */
   saveShape(tx: Transaction, bucket: Bucket): void {
     const key = bucketKey(bucket.namespaceId, bucket.name);
-    tx.modify(key, (row) => row && encodeBucket(withShapeOf(this.#decode(key, row), bucket)));
+    tx.modify(key, (row) => row && encodeBucket(mergeIndexFlags(this.#decode(key, row), bucket)));
     tx.onApplied(this.#onChanged);
   }
 
@@ -140,17 +140,17 @@ export class BucketCatalog {
   /** Deletes a bucket with its documents and indexes. */
   drop(tx: Transaction, bucket: Bucket): void {
     tx.delete(bucketKey(bucket.namespaceId, bucket.name));
-    if (figuresOf(tx, bucket.id).documents > 0) deleteAll(tx, documentsHead(bucket.id));
-    tx.delete(figuresKey(bucket.id));
-    if (bucket.placement?.move !== undefined) dropUnused(tx, [bucket], []);
-    for (const head of [orderHead, positionsHead]) deleteAll(tx, head(bucket.id));
-    for (const { id } of bucket.indexes) dropEntries(tx, id);
+    if (readBucketTotals(tx, bucket.id).documents > 0) deleteAll(tx, documentRowPrefix(bucket.id));
+    tx.delete(bucketTotalsKey(bucket.id));
+    if (bucket.placement?.move !== undefined) dropUnusedRows(tx, [bucket], []);
+    for (const head of [cappedOrderPrefix, cappedPositionPrefix]) deleteAll(tx, head(bucket.id));
+    for (const { id } of bucket.indexes) dropIndexEntries(tx, id);
     tx.useReserve();
   }
 }
 
 /** Deletes the rows of every bucket id and index id that is used in `before` but not in `after`. */
-export function dropUnused(
+export function dropUnusedRows(
   tx: Transaction,
   before: readonly Bucket[],
   after: readonly Bucket[],
@@ -158,24 +158,24 @@ export function dropUnused(
   const used = new Set(after.flatMap(rowIdsOf));
   for (const id of before.flatMap(rowIdsOf)) {
     if (used.has(id)) continue;
-    deleteAll(tx, documentsHead(id));
-    tx.delete(figuresKey(id));
-    dropEntries(tx, id);
+    deleteAll(tx, documentRowPrefix(id));
+    tx.delete(bucketTotalsKey(id));
+    dropIndexEntries(tx, id);
   }
 }
 
 /** Deletes the entries of an index. */
-export function dropEntries(tx: Transaction, indexId: number): void {
-  deleteAll(tx, entriesHead(indexId));
-  deleteAll(tx, vectorsHead(indexId));
+export function dropIndexEntries(tx: Transaction, indexId: number): void {
+  deleteAll(tx, indexEntryPrefix(indexId));
+  deleteAll(tx, vectorRowPrefix(indexId));
   dropBuildRows(tx, indexId);
 }
 
 /** Deletes the temporary rows of an index build. */
 export function dropBuildRows(tx: Transaction, indexId: number): void {
-  deleteAll(tx, removedHead(indexId));
-  tx.delete(batchKey(indexId));
-  tx.delete(buildKey(indexId));
+  deleteAll(tx, removedEntryPrefix(indexId));
+  tx.delete(indexBatchKey(indexId));
+  tx.delete(indexBuildKey(indexId));
 }
 
 /**
@@ -183,13 +183,13 @@ export function dropBuildRows(tx: Transaction, indexId: number): void {
  * than the lasting cost of a range tombstone.
  */
 function deleteAll(tx: Transaction, head: Key): void {
-  const { start, end } = rangeOf(head);
+  const { start, end } = rowRangeOfPrefix(head);
   const [some] = tx.range(start, end, { limit: 1 });
   if (some !== undefined) tx.deleteRange(start, end);
 }
 
 /** Allocates an id for a bucket or an index. */
-export function takeId(tx: Transaction): number {
+export function allocateCatalogId(tx: Transaction): number {
   const bytes = tx.get(nextIdKey);
   const id = bytes === undefined ? FIRST_ID : asBuffer(bytes).readUInt32LE(0);
   tx.reserve(nextIdKey, 4).writeUInt32LE(id + 1, 0);

@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { Binary } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { takeId } from "./catalog.ts";
-import { ChangeLog, KEPT_MS } from "./change-log.ts";
-import { scopeOf } from "./change-scope.ts";
-import { nextNumber, numberAt, oldestNumber } from "./changes.ts";
+import { allocateCatalogId } from "./catalog.ts";
+import { ChangeLog, CHANGE_RETENTION_MS } from "./change-log.ts";
+import { encodeWatchedScope } from "./change-scope.ts";
+import { nextChangeNumber, changeNumberAt, oldestChangeNumber } from "./changes.ts";
 import type { StoredChange } from "./changes.ts";
-import { watchedKey } from "./rows.ts";
+import { watchedScopesKey } from "./rows.ts";
 
 const place = { namespace: "n", bucket: "b" };
 
@@ -23,34 +23,40 @@ async function fixture() {
 test("changes of watched scopes are retained for a day", async () => {
   const { shard, clock, log, add, keeps } = await fixture();
   assert.equal(keeps("b"), false);
-  shard.run((tx) => log.watch(tx, scopeOf("n", "b")));
+  shard.run((tx) => log.watch(tx, encodeWatchedScope("n", "b")));
   assert.deepEqual([keeps("b"), keeps("c")], [true, false]);
   const began = clock.now();
   add({ kind: "insert", ...place, id: 1 });
-  await clock.advance(KEPT_MS / 2);
+  await clock.advance(CHANGE_RETENTION_MS / 2);
   add({ kind: "insert", ...place, id: 2 });
-  assert.deepEqual([numberAt(shard.tip, began), numberAt(shard.tip, began + 1)], [1, 3]);
-  await clock.advance(KEPT_MS / 2 + 1);
+  assert.deepEqual(
+    [changeNumberAt(shard.tip, began), changeNumberAt(shard.tip, began + 1)],
+    [1, 3],
+  );
+  await clock.advance(CHANGE_RETENTION_MS / 2 + 1);
   assert.equal(
     shard.run((tx) => log.prune(tx)),
     false,
   );
   // The watch has expired, so changes are no longer stored.
-  assert.deepEqual([log.isKeeping, oldestNumber(shard.tip), nextNumber(shard.tip)], [false, 4, 4]);
+  assert.deepEqual(
+    [log.isKeeping, oldestChangeNumber(shard.tip), nextChangeNumber(shard.tip)],
+    [false, 4, 4],
+  );
   await shard.close();
 });
 
 test("prune() deletes unexpired changes only if they have been read", async () => {
   const { shard, log, add } = await fixture();
-  shard.run((tx) => log.watch(tx, scopeOf()));
+  shard.run((tx) => log.watch(tx, encodeWatchedScope()));
   for (const id of [1, 2, 3]) add({ kind: "insert", ...place, id });
   assert.equal(
     shard.run((tx) => log.prune(tx)),
     false,
   );
-  assert.equal(oldestNumber(shard.tip), 1);
+  assert.equal(oldestChangeNumber(shard.tip), 1);
   shard.run((tx) => log.prune(tx, 3));
-  assert.deepEqual([oldestNumber(shard.tip), log.isKeeping], [3, true]);
+  assert.deepEqual([oldestChangeNumber(shard.tip), log.isKeeping], [3, true]);
   await shard.close();
 });
 
@@ -59,10 +65,10 @@ test("a scope that an earlier version stored is complete from its oldest change"
   const began = clock.now();
   add({ kind: "insert", ...place, id: 1 });
   await clock.advance(1000);
-  const entry = [new Binary(0, Buffer.alloc(0)), 1n, BigInt(clock.now() + KEPT_MS)];
-  shard.run((tx) => tx.put(watchedKey, encodeDocument(new Map([["0", entry]]))));
+  const entry = [new Binary(0, Buffer.alloc(0)), 1n, BigInt(clock.now() + CHANGE_RETENTION_MS)];
+  shard.run((tx) => tx.put(watchedScopesKey, encodeDocument(new Map([["0", entry]]))));
   log.rebuild(shard.tip, shard.now);
-  assert.deepEqual(log.kept(scopeOf("n", "b")), { since: 1, from: began });
+  assert.deepEqual(log.kept(encodeWatchedScope("n", "b")), { since: 1, from: began });
   await shard.close();
 });
 
@@ -71,9 +77,14 @@ test("after a restart only the buckets that were changed have lost history", asy
   const began = clock.now();
   shard.run((tx) => log.note(tx, { kind: "drop", ...place }));
   await clock.advance(1000);
-  shard.run((tx) => takeId(tx));
+  shard.run((tx) => allocateCatalogId(tx));
   log.rebuild(shard.tip, shard.now);
-  const scopes = [scopeOf("n", "b"), scopeOf("n", "c"), scopeOf("m"), scopeOf()];
+  const scopes = [
+    encodeWatchedScope("n", "b"),
+    encodeWatchedScope("n", "c"),
+    encodeWatchedScope("m"),
+    encodeWatchedScope(),
+  ];
   for (const scope of scopes) shard.run((tx) => log.watch(tx, scope));
   assert.deepEqual(
     scopes.map((scope) => log.kept(scope)?.from),
@@ -84,7 +95,11 @@ test("after a restart only the buckets that were changed have lost history", asy
 
 test("pruning shortens the history only of the scopes that lose a change", async () => {
   const { shard, clock, log, add } = await fixture();
-  const scopes = [scopeOf("n", "b"), scopeOf("n", "c"), scopeOf("n")];
+  const scopes = [
+    encodeWatchedScope("n", "b"),
+    encodeWatchedScope("n", "c"),
+    encodeWatchedScope("n"),
+  ];
   for (const scope of scopes) shard.run((tx) => log.watch(tx, scope));
   add({ kind: "insert", ...place, id: 1 });
   shard.run((tx) => log.prune(tx, Number.POSITIVE_INFINITY));
@@ -98,7 +113,7 @@ test("pruning shortens the history only of the scopes that lose a change", async
 
 test("watched scopes survive a restart", async () => {
   const { shard, log } = await fixture();
-  shard.run((tx) => log.watch(tx, scopeOf()));
+  shard.run((tx) => log.watch(tx, encodeWatchedScope()));
   const other = new ChangeLog(() => {});
   other.rebuild(shard.tip, shard.now);
   assert.deepEqual(other.kept("")?.since, log.kept("")?.since ?? assert.fail());

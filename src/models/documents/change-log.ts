@@ -1,9 +1,9 @@
 /**
  * Decides which document changes are stored, and tracks the point from which each scope's history
  * is complete. A change is stored while its bucket, its namespace or the whole database is watched,
- * and for `KEPT_MS` after that, so that a client can resume. The row of kind 7 lists the watched
- * scopes. Other changes stay in memory for a short time (recent-changes.ts) and are stored if their
- * scope becomes watched.
+ * and for `CHANGE_RETENTION_MS` after that, so that a client can resume. The row of kind 7 lists
+ * the watched scopes. Other changes stay in memory for a short time (recent-changes.ts) and are
+ * stored if their scope becomes watched.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { Fifo } from "../../base/fifo.ts";
@@ -14,32 +14,46 @@ import { encodeDocument } from "../../bson/write.ts";
 import type { FinishHandlers } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { concerns, containsScope, overlaps, scopeOf, scopesAround } from "./change-scope.ts";
-import type { BucketPlace, WatchedScope } from "./change-scope.ts";
+import {
+  isScopeAffected,
+  containsScope,
+  scopesOverlap,
+  encodeWatchedScope,
+  enclosingScopes,
+} from "./change-scope.ts";
+import type { QualifiedBucketName, WatchedScope } from "./change-scope.ts";
 import {
   appendChanges,
   bytesOfChange,
   decodeChange,
   encodeChange,
-  lastStoredAt,
-  nextNumber,
-  numberAt,
-  placesOf,
-  timeOf,
-  withinRoom,
+  lastChangeStoredAt,
+  nextChangeNumber,
+  changeNumberAt,
+  bucketsOfStoredChange,
+  storedChangeTime,
+  trimChangeToFit,
 } from "./changes.ts";
-import type { ChangedPlace, StoredChange } from "./changes.ts";
-import { ChangeTimes, untrackedUntil } from "./change-times.ts";
+import type { ChangedBucket, StoredChange } from "./changes.ts";
+import { ChangeTimes, assumedLastChangeTime } from "./change-times.ts";
 import { decodeWrites, encodeWrites } from "./prepared-changes.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import type { UnwatchedWrites } from "./recent-changes.ts";
-import { decodeParts, encodePart, happenedAt, merged } from "./recent-parts.ts";
-import type { RecentPart } from "./recent-parts.ts";
-import { changeKey, changes, readChangeKey, watchedKey } from "./rows.ts";
+import {
+  decodeChangeHandovers,
+  encodeChangeHandover,
+  commitTimeOf,
+  mergeChangesByTime,
+} from "./recent-parts.ts";
+import type { ChangeHandover } from "./recent-parts.ts";
+import { changeKey, changeLogRange, readChangeKey, watchedScopesKey } from "./rows.ts";
 
-/** The retention period of changes. They are pruned earlier if there are more than `KEPT_MAX`. */
-export const KEPT_MS = 24 * 60 * 60 * 1000;
-export const KEPT_MAX = 1_000_000;
+/**
+ * The retention period of changes. They are pruned earlier if there are more than
+ * `RETAINED_CHANGES_MAX`.
+ */
+export const CHANGE_RETENTION_MS = 24 * 60 * 60 * 1000;
+export const RETAINED_CHANGES_MAX = 1_000_000;
 
 const PRUNED_MAX = 10_000;
 /** The reserved disk space that a watch may use, so that watching works on a full disk. */
@@ -55,18 +69,18 @@ const CONFIRM_MS = 60_000;
 interface WatchOptions {
   readonly storesRecent?: boolean;
   /** The recent changes that the other shards have handed over. */
-  readonly others?: readonly RecentPart[];
+  readonly others?: readonly ChangeHandover[];
 }
 
 /** The point from which the history of a scope is complete. */
-export interface KeptHistory {
+export interface RetainedHistory {
   /** All changes from this number on were stored; the oldest may have been pruned. */
   readonly since: number;
   /** All changes from this time (Unix ms) onwards are available, in commit order. */
   readonly from: number;
 }
 
-interface Watched extends KeptHistory {
+interface Watched extends RetainedHistory {
   /** The time at which the watch expires, in Unix ms. */
   readonly until: number;
 }
@@ -98,7 +112,7 @@ export class ChangeLog {
     this.#watched = readWatched(tip);
     this.#pending = new PendingTimes();
     this.#times = undefined;
-    this.#untracked = untrackedUntil(tip, newestAt);
+    this.#untracked = assumedLastChangeTime(tip, newestAt);
   }
 
   /** The time of the oldest change that is not durable yet. */
@@ -112,11 +126,11 @@ export class ChangeLog {
    * if `writes` has discarded its documents. The row of watched scopes is read regardless, so that
    * a prepared transaction locks it.
    */
-  keeps(tx: Transaction, place: BucketPlace, writes?: UnwatchedWrites): boolean {
+  keeps(tx: Transaction, place: QualifiedBucketName, writes?: UnwatchedWrites): boolean {
     if (isWatched(this.#watched, place)) return true;
     if (tx.assume === undefined) return false;
-    tx.get(watchedKey);
-    tx.assume(watchedKey, {
+    tx.get(watchedScopesKey);
+    tx.assume(watchedScopesKey, {
       holds: (row) => writes?.fits !== false || !row || !isWatched(decodeWatched(row), place),
     });
     return false;
@@ -125,8 +139,8 @@ export class ChangeLog {
   /** Starts storing the changes of the scope, or extends an existing watch. */
   watch(tx: Transaction, scope: WatchedScope, options: WatchOptions = {}): void {
     const watched = new Map(readWatched(tx));
-    const kept = keptOf(watched, scope) ?? this.#begin(tx, scope, options);
-    watched.set(scope, { ...kept, until: tx.now + KEPT_MS });
+    const kept = retainedHistoryOf(watched, scope) ?? this.#begin(tx, scope, options);
+    watched.set(scope, { ...kept, until: tx.now + CHANGE_RETENTION_MS });
     this.#save(tx, watched);
   }
 
@@ -147,18 +161,18 @@ export class ChangeLog {
    * not yet durable are appended to the change log instead, as are all later changes. It is not
    * called on shard 0.
    */
-  handOver(tx: Transaction, scope: WatchedScope, bytesMax: number): RecentPart {
+  handOver(tx: Transaction, scope: WatchedScope, bytesMax: number): ChangeHandover {
     this.#timesIn(tx);
     const watched = new Map(readWatched(tx));
     const recent = this.#recent;
     const { now } = tx;
     // Shard 0 has discarded the changes of a scope that it did not watch.
     const hasGap = [...watched].some(([each, { until }]) => {
-      return containsScope(each, scope) || (until < FOLLOWED && overlaps(each, scope));
+      return containsScope(each, scope) || (until < FOLLOWED && scopesOverlap(each, scope));
     });
     const since = this.pendingSince ?? Number.POSITIVE_INFINITY;
-    const durable = [...recent.from(scope, 0)].filter((change) => happenedAt(change) < since);
-    const part = encodePart(durable, hasGap ? now : recent.lostAt(scope), bytesMax);
+    const durable = [...recent.from(scope, 0)].filter((change) => commitTimeOf(change) < since);
+    const part = encodeChangeHandover(durable, hasGap ? now : recent.lostAt(scope), bytesMax);
     appendChanges(tx, recent.from(scope, since));
     this.#save(tx, watched.set(scope, { since: 0, from: 0, until: now + CONFIRM_MS }));
     const newestAt = recent.newestAt(scope);
@@ -178,14 +192,14 @@ export class ChangeLog {
   }
 
   /** Returns the start of the scope's stored history, or undefined if it is not watched. */
-  kept(scope: WatchedScope): KeptHistory | undefined {
-    return keptOf(this.#watched, scope);
+  kept(scope: WatchedScope): RetainedHistory | undefined {
+    return retainedHistoryOf(this.#watched, scope);
   }
 
   /** Writes changes when the transaction commits, so that they are numbered in commit order. */
   add(tx: Transaction, changed: readonly StoredChange[]): void {
     if (changed.length === 0) return;
-    const added = changed.map(withinRoom);
+    const added = changed.map(trimChangeToFit);
     const bytes = added.reduce((sum, change) => sum + bytesOfChange(change), 0);
     tx.atCommit((own) => {
       if (own.atFinish !== undefined) return postpone(own, "change", added);
@@ -196,12 +210,12 @@ export class ChangeLog {
   }
 
   /** Records document writes to a bucket for which keeps() returned false. */
-  addUnwatched(tx: Transaction, place: ChangedPlace, writes: UnwatchedWrites): void {
+  addUnwatched(tx: Transaction, place: ChangedBucket, writes: UnwatchedWrites): void {
     if (writes.count === 0) return;
     tx.atCommit((own) => {
       if (own.atFinish) return own.atFinish("unwatched writes", encodeWrites(place, writes));
       const { now } = own;
-      this.#timesIn(own).note(own, scopeOf(place.namespace, place.bucket));
+      this.#timesIn(own).note(own, encodeWatchedScope(place.namespace, place.bucket));
       this.#pending.add(own);
       own.onApplied(() => this.#recent.addWrites(place, writes, now));
     }, 0);
@@ -228,7 +242,7 @@ export class ChangeLog {
       const { now } = own;
       this.#pending.add(own);
       for (const { namespace, bucket } of bucketsOfChange(change)) {
-        const changed = scopeOf(namespace, bucket);
+        const changed = encodeWatchedScope(namespace, bucket);
         this.#timesIn(own).note(own, changed);
         own.onApplied(() => {
           if (isOfOneBucket(change)) this.#recent.addOther(change, now, bytesOfChange(change));
@@ -255,17 +269,20 @@ export class ChangeLog {
     const expired = [...watched].filter(([, { until }]) => until < now).map(([scope]) => scope);
     for (const scope of expired) watched.delete(scope);
     for (const scope of expired) this.#expire(tx, scope);
-    const next = nextNumber(tx);
+    const next = nextChangeNumber(tx);
     const prunedAt = new Map<WatchedScope, number>();
     let end: number | undefined;
     let count = 0;
-    for (const [row, value] of tx.range(changes.start, changes.end, { limit: PRUNED_MAX })) {
+    for (const [row, value] of tx.range(changeLogRange.start, changeLogRange.end, {
+      limit: PRUNED_MAX,
+    })) {
       const number = readChangeKey(row);
       const bytes = asBuffer(value);
-      const isKept = watched.size > 0 && number + KEPT_MAX >= next;
-      if (number >= readBefore && isKept && timeOf(bytes) + KEPT_MS > now) break;
-      for (const { namespace, bucket } of placesOf(bytes)) {
-        prunedAt.set(scopeOf(namespace, bucket), timeOf(bytes));
+      const isKept = watched.size > 0 && number + RETAINED_CHANGES_MAX >= next;
+      if (number >= readBefore && isKept && storedChangeTime(bytes) + CHANGE_RETENTION_MS > now)
+        break;
+      for (const { namespace, bucket } of bucketsOfStoredChange(bytes)) {
+        prunedAt.set(encodeWatchedScope(namespace, bucket), storedChangeTime(bytes));
       }
       end = number + 1;
       count++;
@@ -273,41 +290,41 @@ export class ChangeLog {
     for (const [changed, time] of prunedAt) shorten(watched, changed, time);
     if (expired.length > 0 || end !== undefined) this.#save(tx, watched);
     if (end === undefined) return false;
-    tx.deleteRange(changes.start, changeKey(end));
+    tx.deleteRange(changeLogRange.start, changeKey(end));
     tx.useReserve();
     return count === PRUNED_MAX;
   }
 
   /** Starts the history of a newly watched scope by storing its in-memory changes. */
-  #begin(tx: Transaction, scope: WatchedScope, options: WatchOptions): KeptHistory {
+  #begin(tx: Transaction, scope: WatchedScope, options: WatchOptions): RetainedHistory {
     const { storesRecent = true, others } = options;
     this.#timesIn(tx);
     const recent = this.#recent;
     const parts = [...readWatched(tx)].filter(([part]) => containsScope(scope, part));
-    const handed = decodeParts(others ?? []);
+    const handed = decodeChangeHandovers(others ?? []);
     const newestUntil = (time: number): number => {
-      const last = handed.findLast((change) => happenedAt(change) <= time);
+      const last = handed.findLast((change) => commitTimeOf(change) <= time);
       return Math.max(recent.newestAt(scope, time), last?.happenedAt ?? -1);
     };
     const newestAt = newestUntil(Number.POSITIVE_INFINITY);
     // If part of the scope already has stored changes, appending older ones would break the order.
-    const tooOldAt = parts.length === 0 ? -1 : newestUntil(lastStoredAt(tx));
+    const tooOldAt = parts.length === 0 ? -1 : newestUntil(lastChangeStoredAt(tx));
     let from = Math.max(recent.lostAt(scope), storesRecent ? tooOldAt : newestAt) + 1;
     if (others === undefined && this.isSpread(scope)) from = tx.now + 1;
     for (const { lostAt } of others ?? []) from = Math.max(from, lostAt + 1);
     for (const [, part] of parts) from = Math.max(from, part.from);
     // Resume tokens issued so far become invalid unless they are newer than all lost changes.
-    const since = Math.min(numberAt(tx, from), nextNumber(tx)) + 1;
-    const all = merged(
+    const since = Math.min(changeNumberAt(tx, from), nextChangeNumber(tx)) + 1;
+    const all = mergeChangesByTime(
       recent.from(scope, from),
-      handed.filter((each) => happenedAt(each) >= from),
+      handed.filter((each) => commitTimeOf(each) >= from),
     );
     appendChanges(tx, [{ kind: "watch", namespace: "", bucket: "" }, ...all]);
     tx.onDurable(this.#onDurable);
     tx.onApplied(() => {
       recent.remove(scope);
       // The changes have left memory, so a wider scope can no longer store them in order.
-      const wider = scopesAround(scope)[1];
+      const wider = enclosingScopes(scope)[1];
       if (wider !== undefined) recent.lose(wider, newestAt);
     });
     return { since, from };
@@ -344,7 +361,7 @@ export class ChangeLog {
       const numbers = [since, until, from].map(BigInt);
       row.set(String(row.size), [new Binary(0, Buffer.from(scope)), ...numbers]);
     }
-    tx.put(watchedKey, encodeDocument(row));
+    tx.put(watchedScopesKey, encodeDocument(row));
     tx.useReserve(RESERVE_BYTES);
     tx.onApplied(() => (this.#watched = watched));
   }
@@ -368,14 +385,14 @@ class PendingTimes {
 
 /** Returns the scope under which to record a change that affects everything in `scope`. */
 function changedIn(scope: WatchedScope): WatchedScope {
-  return scope === "" || scope.includes("\0") ? scope : scopeOf(scope, "");
+  return scope === "" || scope.includes("\0") ? scope : encodeWatchedScope(scope, "");
 }
 
 function postpone(tx: Transaction, kind: string, changed: readonly StoredChange[]): void {
   for (const change of changed) tx.atFinish?.(kind, encodeChange(change, 0));
 }
 
-function bucketsOfChange(change: StoredChange): readonly BucketPlace[] {
+function bucketsOfChange(change: StoredChange): readonly QualifiedBucketName[] {
   return change.to === undefined ? [change] : [change, change.to];
 }
 
@@ -383,16 +400,23 @@ function isOfOneBucket(change: StoredChange): boolean {
   return change.to === undefined && change.bucket !== "";
 }
 
-function isWatched(watched: WatchedScopes, { namespace, bucket }: BucketPlace): boolean {
+function isWatched(watched: WatchedScopes, { namespace, bucket }: QualifiedBucketName): boolean {
   if (watched.size === 0) return false;
-  const changed = scopeOf(namespace, bucket);
-  if (bucket === "") return [...watched.keys()].some((scope) => concerns(scope, changed));
-  return watched.has(changed) || watched.has(scopeOf(namespace)) || watched.has(scopeOf());
+  const changed = encodeWatchedScope(namespace, bucket);
+  if (bucket === "") return [...watched.keys()].some((scope) => isScopeAffected(scope, changed));
+  return (
+    watched.has(changed) ||
+    watched.has(encodeWatchedScope(namespace)) ||
+    watched.has(encodeWatchedScope())
+  );
 }
 
 /** Returns the longest history among the watched scopes that contain `scope`. */
-function keptOf(watched: WatchedScopes, scope: WatchedScope): KeptHistory | undefined {
-  const around = scopesAround(scope).flatMap((each) => watched.get(each) ?? []);
+function retainedHistoryOf(
+  watched: WatchedScopes,
+  scope: WatchedScope,
+): RetainedHistory | undefined {
+  const around = enclosingScopes(scope).flatMap((each) => watched.get(each) ?? []);
   if (around.length === 0) return undefined;
   const since = Math.min(...around.map((each) => each.since));
   return { since, from: Math.min(...around.map((each) => each.from)) };
@@ -400,10 +424,10 @@ function keptOf(watched: WatchedScopes, scope: WatchedScope): KeptHistory | unde
 
 /** Advances the start of each affected history past `time`, the time of a pruned change. */
 function shorten(watched: Map<WatchedScope, Watched>, changed: WatchedScope, time: number): void {
-  const scopes = changed.endsWith("\0") ? [...watched.keys()] : scopesAround(changed);
+  const scopes = changed.endsWith("\0") ? [...watched.keys()] : enclosingScopes(changed);
   for (const scope of scopes) {
     const old = watched.get(scope);
-    if (old === undefined || !concerns(scope, changed)) continue;
+    if (old === undefined || !isScopeAffected(scope, changed)) continue;
     watched.set(scope, { ...old, from: Math.max(old.from, time + 1) });
   }
 }
@@ -413,7 +437,7 @@ export function watchedScopes(view: ReadView): readonly WatchedScope[] {
 }
 
 function readWatched(view: ReadView): WatchedScopes {
-  const bytes = view.get(watchedKey);
+  const bytes = view.get(watchedScopesKey);
   return bytes === undefined ? new Map() : decodeWatched(bytes, view);
 }
 
@@ -425,9 +449,12 @@ function decodeWatched(bytes: Uint8Array, view?: ReadView): WatchedScopes {
     const until = Number(last);
     // Earlier versions stored no start time. Use the time of the oldest change or of the last
     // watch.
-    const oldest = time === undefined && view?.range(changeKey(since), changes.end, { limit: 1 });
+    const oldest =
+      time === undefined && view?.range(changeKey(since), changeLogRange.end, { limit: 1 });
     const [row] = oldest || [];
-    const from = Number(time ?? (row ? timeOf(asBuffer(row[1])) : until - KEPT_MS));
+    const from = Number(
+      time ?? (row ? storedChangeTime(asBuffer(row[1])) : until - CHANGE_RETENTION_MS),
+    );
     watched.set(scope.bytes.toString(), { since, until, from });
   }
   return watched;

@@ -4,18 +4,18 @@
 export type WatchedScope = string;
 
 /** The qualified name of a bucket. An empty `bucket` stands for all buckets of the namespace. */
-export interface BucketPlace {
+export interface QualifiedBucketName {
   readonly namespace: string;
   readonly bucket: string;
 }
 
-export function scopeOf(namespace?: string, bucket?: string): WatchedScope {
+export function encodeWatchedScope(namespace?: string, bucket?: string): WatchedScope {
   if (namespace === undefined) return "";
   return bucket === undefined ? namespace : `${namespace}\0${bucket}`;
 }
 
 /** Returns the scope followed by all scopes that contain it. */
-export function scopesAround(scope: WatchedScope): readonly WatchedScope[] {
+export function enclosingScopes(scope: WatchedScope): readonly WatchedScope[] {
   if (scope === "") return [""];
   const end = scope.indexOf("\0");
   return end < 0 ? [scope, ""] : [scope, scope.slice(0, end), ""];
@@ -23,14 +23,14 @@ export function scopesAround(scope: WatchedScope): readonly WatchedScope[] {
 
 /** Whether `inner` is `outer` or a part of it. */
 export function containsScope(outer: WatchedScope, inner: WatchedScope): boolean {
-  return scopesAround(inner).includes(outer);
+  return enclosingScopes(inner).includes(outer);
 }
 
 /** Returns whether a client that watches `scope` receives changes made in `changed`. */
-export function concerns(scope: WatchedScope, changed: WatchedScope): boolean {
+export function isScopeAffected(scope: WatchedScope, changed: WatchedScope): boolean {
   return containsScope(scope, changed) || (changed.endsWith("\0") && scope.startsWith(changed));
 }
 
-export function overlaps(a: WatchedScope, b: WatchedScope): boolean {
+export function scopesOverlap(a: WatchedScope, b: WatchedScope): boolean {
   return containsScope(a, b) || containsScope(b, a);
 }

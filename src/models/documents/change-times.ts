@@ -14,19 +14,19 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { keyBytesMax } from "../../store/base-tree.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { WatchedScope } from "./change-scope.ts";
-import { nextIdKey, rangeOf, watchedKey } from "./rows.ts";
+import { nextIdKey, rowRangeOfPrefix, watchedScopesKey } from "./rows.ts";
 
 /** The maximum number of rows. Beyond it, they are replaced by a single time for all scopes. */
 export const SCOPES_MAX = 10_000;
 const TIME_BYTES = 6;
-const allKey: Key = `${watchedKey}\0`;
-const { end } = rangeOf(watchedKey);
+const allKey: Key = `${watchedScopesKey}\0`;
+const { end } = rowRangeOfPrefix(watchedScopesKey);
 
 /**
  * Returns the last-change time to assume for all scopes if none is stored. `newestAt` is the time
  * of the last log record.
  */
-export function untrackedUntil(view: ReadView, newestAt: number): number {
+export function assumedLastChangeTime(view: ReadView, newestAt: number): number {
   // A database that never had a bucket has no history to lose.
   return view.get(nextIdKey) === undefined ? -1 : newestAt;
 }
@@ -44,7 +44,7 @@ export class ChangeTimes {
       if (row === allKey) {
         this.#all = time;
         this.#isAllStored = true;
-      } else this.#times.set(keyToBytes(row.slice(watchedKey.length)).toString(), time);
+      } else this.#times.set(keyToBytes(row.slice(watchedScopesKey.length)).toString(), time);
     }
   }
 
@@ -64,7 +64,7 @@ export class ChangeTimes {
   note(tx: Transaction, changed: WatchedScope): void {
     const { now } = tx;
     if (this.#times.get(changed) === now) return;
-    const row = watchedKey + keyFromBytes(Buffer.from(changed));
+    const row = watchedScopesKey + keyFromBytes(Buffer.from(changed));
     if (changed === "" || row.length > keyBytesMax || this.#times.size >= SCOPES_MAX) {
       if (this.#times.size > 0) tx.deleteRange(allKey, end);
       this.#putAll(tx, now);

@@ -13,8 +13,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket } from "./bucket.ts";
 import type { Bucket } from "./bucket.ts";
-import type { BucketPlace } from "./change-scope.ts";
-import { changeKey, changes, nextChangeKey, readChangeKey } from "./rows.ts";
+import type { QualifiedBucketName } from "./change-scope.ts";
+import { changeKey, changeLogRange, nextChangeKey, readChangeKey } from "./rows.ts";
 
 /** The estimated size of a change, excluding its documents. */
 const CHANGE_BYTES = 200;
@@ -30,14 +30,14 @@ const SHORT_ID_BYTES = 1024;
 
 /** The kinds of changes that affect a bucket's definition rather than its documents. */
 const definitionKinds = ["create", "createIndexes", "dropIndexes", "modify"] as const;
-export type DefinitionKind = (typeof definitionKinds)[number];
+export type DefinitionChangeKind = (typeof definitionKinds)[number];
 
-export function isOfDefinition(kind: string): kind is DefinitionKind {
+export function isDefinitionChange(kind: string): kind is DefinitionChangeKind {
   return (definitionKinds as readonly string[]).includes(kind);
 }
 
-export type StoredKind =
-  | DefinitionKind
+export type StoredChangeKind =
+  | DefinitionChangeKind
   | "insert"
   | "update"
   | "replace"
@@ -48,7 +48,7 @@ export type StoredKind =
 
 export interface StoredChange {
   /** "watch" is only a marker. It separates resume tokens from before and after a watch starts. */
-  readonly kind: StoredKind | "watch";
+  readonly kind: StoredChangeKind | "watch";
   readonly namespace: string;
   readonly bucket: string;
   readonly id?: BsonValue | undefined;
@@ -74,7 +74,7 @@ export interface NumberedChange extends StoredChange {
   readonly time: number;
 }
 
-export type ChangedPlace = Pick<StoredChange, "namespace" | "bucket" | "uuid">;
+export type ChangedBucket = Pick<StoredChange, "namespace" | "bucket" | "uuid">;
 
 /** Estimates the size of the change's row. */
 export function bytesOfChange({ before, after, was, is }: StoredChange): number {
@@ -84,7 +84,7 @@ export function bytesOfChange({ before, after, was, is }: StoredChange): number 
 
 /** Appends changes to the change log and numbers them consecutively. */
 export function appendChanges(tx: Transaction, added: Iterable<StoredChange>): void {
-  let number = nextNumber(tx);
+  let number = nextChangeNumber(tx);
   for (const change of added) {
     const row = encodeChange(change, tx.now);
     tx.put(changeKey(number++), row);
@@ -98,7 +98,7 @@ export function appendChanges(tx: Transaction, added: Iterable<StoredChange>): v
  * Trims a change to fit the operation's write limit, so that a watch never makes a large write
  * fail. The old document is dropped first and, if that is not enough, the new document too.
  */
-export function withinRoom(change: StoredChange): StoredChange {
+export function trimChangeToFit(change: StoredChange): StoredChange {
   const { before, after, description } = change;
   if (after === undefined) return change;
   // The write's receipt stores another copy of the _id.
@@ -122,50 +122,50 @@ function longIdBytes(document: Buffer | undefined): number {
 const NUMBER_BYTES = 6;
 
 /** Returns the number that the next change will get. */
-export function nextNumber(view: ReadView): number {
+export function nextChangeNumber(view: ReadView): number {
   const bytes = view.get(nextChangeKey);
   return bytes === undefined ? 1 : asBuffer(bytes).readUIntLE(0, NUMBER_BYTES);
 }
 
 /** Yields the stored changes, starting at number `from`. */
 export function* changesFrom(view: ReadView, from: number): Iterable<NumberedChange> {
-  for (const [row, value] of view.range(changeKey(from), changes.end)) {
+  for (const [row, value] of view.range(changeKey(from), changeLogRange.end)) {
     yield decodeChange(readChangeKey(row), asBuffer(value));
   }
 }
 
 /** Returns the number of the oldest stored change, or the next number if the log is empty. */
-export function oldestNumber(view: ReadView): number {
-  const [first] = view.range(changes.start, changes.end, { limit: 1 });
-  return first === undefined ? nextNumber(view) : readChangeKey(first[0]);
+export function oldestChangeNumber(view: ReadView): number {
+  const [first] = view.range(changeLogRange.start, changeLogRange.end, { limit: 1 });
+  return first === undefined ? nextChangeNumber(view) : readChangeKey(first[0]);
 }
 
 /** Returns the number of the first change that was stored at or after `time`. */
-export function numberAt(view: ReadView, time: number): number {
-  let low = oldestNumber(view);
-  let high = nextNumber(view);
+export function changeNumberAt(view: ReadView, time: number): number {
+  let low = oldestChangeNumber(view);
+  let high = nextChangeNumber(view);
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
-    const [row] = view.range(changeKey(middle), changes.end, { limit: 1 });
-    if (row !== undefined && timeOf(asBuffer(row[1])) < time) low = middle + 1;
+    const [row] = view.range(changeKey(middle), changeLogRange.end, { limit: 1 });
+    if (row !== undefined && storedChangeTime(asBuffer(row[1])) < time) low = middle + 1;
     else high = middle;
   }
   return low;
 }
 
 /** Returns the time at which the newest change was stored, or -1 if there is none. */
-export function lastStoredAt(view: ReadView): number {
-  const row = view.get(changeKey(nextNumber(view) - 1));
-  return row === undefined ? -1 : timeOf(asBuffer(row));
+export function lastChangeStoredAt(view: ReadView): number {
+  const row = view.get(changeKey(nextChangeNumber(view) - 1));
+  return row === undefined ? -1 : storedChangeTime(asBuffer(row));
 }
 
 /** Returns the time at which an encoded change was stored. encodeChange() writes it first. */
-export function timeOf(bytes: Buffer): number {
+export function storedChangeTime(bytes: Buffer): number {
   return Number(bytes.readBigInt64LE(TIME_AT));
 }
 
 /** Returns the buckets that an encoded change affects, without decoding its documents. */
-export function placesOf(bytes: Buffer): readonly BucketPlace[] {
+export function bucketsOfStoredChange(bytes: Buffer): readonly QualifiedBucketName[] {
   if (readField(bytes, "k") === "watch") return [];
   const namespace = readField(bytes, "n") as string;
   const bucket = readField(bytes, "b") as string;
@@ -220,7 +220,7 @@ export function decodeChange(number: number, bytes: Buffer): NumberedChange {
   };
   return {
     number,
-    time: fields.has("h") ? (fields.get("h") as BsonDate).ms : timeOf(bytes),
+    time: fields.has("h") ? (fields.get("h") as BsonDate).ms : storedChangeTime(bytes),
     kind: fields.get("k") as StoredChange["kind"],
     namespace: fields.get("n") as string,
     bucket,

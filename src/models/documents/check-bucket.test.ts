@@ -4,10 +4,10 @@ import { documentOf, encoded } from "../../../test/support/documents-fixture.ts"
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { BucketWriter } from "./bucket-writer.ts";
 import { withIndex } from "./bucket.ts";
-import { BucketCatalog, takeId } from "./catalog.ts";
+import { BucketCatalog, allocateCatalogId } from "./catalog.ts";
 import { checkBucket } from "./check-bucket.ts";
 import { defineIndex } from "./define-index.ts";
-import { documentsHead, entriesHead, rangeOf } from "./rows.ts";
+import { documentRowPrefix, indexEntryPrefix, rowRangeOfPrefix } from "./rows.ts";
 
 test("checkBucket() reports missing and extra index entries and wrong statistics", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 64 * 1024 * 1024 });
@@ -18,7 +18,7 @@ test("checkBucket() reports missing and extra index entries and wrong statistics
     let bucket = catalog.create(tx, { namespaceId: 0, name: "b", uuid: Buffer.alloc(16) });
     for (const name of ["a", "b"]) {
       const index = defineIndex(bucket, { key: documentOf({ [name]: 1 }) }) ?? assert.fail();
-      bucket = withIndex(bucket, { ...index, state: "ready", id: takeId(tx) });
+      bucket = withIndex(bucket, { ...index, state: "ready", id: allocateCatalogId(tx) });
     }
     catalog.save(tx, bucket);
     const writer = new BucketWriter({ tx, catalog, bucket, fullName: "global.b" });
@@ -37,11 +37,11 @@ test("checkBucket() reports missing and extra index entries and wrong statistics
       indexes: [a],
     } = find();
     const rowsOf = (head: string) => {
-      const { start, end } = rangeOf(head);
+      const { start, end } = rowRangeOfPrefix(head);
       return Array.from(tx.range(start, end), ([row]) => row);
     };
-    const [first = ""] = rowsOf(documentsHead(id));
-    for (const row of [first, ...rowsOf(entriesHead(a?.id ?? 0)).slice(-2)]) tx.delete(row);
+    const [first = ""] = rowsOf(documentRowPrefix(id));
+    for (const row of [first, ...rowsOf(indexEntryPrefix(a?.id ?? 0)).slice(-2)]) tx.delete(row);
   });
   const damaged = check();
   assert.deepEqual([damaged.found.documents, damaged.figures.documents], [99, 100]);

@@ -7,13 +7,13 @@ import type { Key } from "../../base/key.ts";
 import { computeWithPauses } from "../../mql/pauses.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { rulesOf } from "./bucket-rules.ts";
+import { bucketRulesOf } from "./bucket-rules.ts";
 import type { IndexRules } from "./bucket-rules.ts";
 import { idKeyOf } from "./bucket-writer.ts";
 import type { Bucket } from "./bucket.ts";
-import { figuresOf } from "./figures.ts";
-import type { Figures } from "./figures.ts";
-import { documentsHead, entriesHead, HEAD_BYTES, rangeOf } from "./rows.ts";
+import { readBucketTotals } from "./figures.ts";
+import type { BucketTotals } from "./figures.ts";
+import { documentRowPrefix, indexEntryPrefix, ROW_PREFIX_BYTES, rowRangeOfPrefix } from "./rows.ts";
 
 /** The number of rows that the check reads before it yields to other work. */
 const STEP_ROWS = 64;
@@ -30,8 +30,8 @@ export interface IndexCheck {
 
 export interface BucketCheck {
   /** The totals that the check counted. The next field has the stored totals. */
-  readonly found: Figures;
-  readonly figures: Figures;
+  readonly found: BucketTotals;
+  readonly figures: BucketTotals;
   /** The number of documents whose row key does not match their _id. */
   readonly misplaced: number;
   /** The number of documents that the validator would reject. */
@@ -47,7 +47,7 @@ interface Expected {
 
 /** Checks a bucket incrementally and yields the result as the last step. */
 export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheck> {
-  const rules = rulesOf(bucket);
+  const rules = bucketRulesOf(bucket);
   const expected = rules.withEntries
     .filter(({ index }) => index.state === "ready")
     .map((each): Expected => ({ rules: each, keys: 0, missing: 0 }));
@@ -55,12 +55,12 @@ export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheck>
   let bytes = 0;
   let misplaced = 0;
   let invalid = 0;
-  const { start, end } = rangeOf(documentsHead(bucket.id));
+  const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));
   for (const [row, value] of view.range(start, end)) {
     if (++documents % STEP_ROWS === 0) yield undefined;
     const document = asBuffer(value);
     bytes += document.length;
-    const idKey = row.slice(HEAD_BYTES);
+    const idKey = row.slice(ROW_PREFIX_BYTES);
     if (idKeyOf(document) !== idKey) misplaced++;
     if (rules.validator && !(yield* computeWithPauses(rules.validator.matches, document)))
       invalid++;
@@ -72,7 +72,7 @@ export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheck>
     keys: wanted,
     missing,
   } of expected) {
-    const entries = rangeOf(entriesHead(index.id));
+    const entries = rowRangeOfPrefix(indexEntryPrefix(index.id));
     let keys = 0;
     for (const _ of view.range(entries.start, entries.end)) {
       if (++keys % STEP_ROWS === 0) yield undefined;
@@ -80,7 +80,7 @@ export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheck>
     indexes.push({ name: index.name, keys, missing, extra: keys - (wanted - missing) });
   }
   const found = { documents, bytes };
-  yield { found, figures: figuresOf(view, bucket.id), misplaced, invalid, indexes };
+  yield { found, figures: readBucketTotals(view, bucket.id), misplaced, invalid, indexes };
 }
 
 function lookForEntries(
@@ -88,7 +88,7 @@ function lookForEntries(
   expected: Expected,
   { document, idKey }: { readonly document: Buffer; readonly idKey: Key },
 ): void {
-  const head = entriesHead(expected.rules.index.id);
+  const head = indexEntryPrefix(expected.rules.index.id);
   for (const key of expected.rules.storedKeysOf(document)) {
     expected.keys++;
     if (view.get(head + key + idKey) === undefined) expected.missing++;

@@ -4,12 +4,12 @@ import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
 import { withIndex } from "./bucket.ts";
 import type { Bucket } from "./bucket.ts";
-import { defaultSettings } from "./catalog.ts";
+import { defaultBucketSettings } from "./catalog.ts";
 import { defineIndex } from "./define-index.ts";
 import type { IndexDefinition } from "./define-index.ts";
 
 const place = { id: 1, namespaceId: 0, name: "b", uuid: Buffer.alloc(16) };
-const state = { settings: defaultSettings, indexes: [], isRemoved: false, hasLongIds: false };
+const state = { settings: defaultBucketSettings, indexes: [], isRemoved: false, hasLongIds: false };
 const empty: Bucket = { ...place, ...state };
 
 function define(key: object, more: Partial<IndexDefinition> = {}, bucket = empty) {

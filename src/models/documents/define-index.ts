@@ -6,10 +6,10 @@ import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import { withCollationDefaults } from "../../mql/full-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { showValue } from "../../mql/show-value.ts";
-import { directionOf, fieldsOf } from "./bucket.ts";
+import { indexDirectionOf, indexFieldsOf } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
-import { isThere } from "./index-conflict.ts";
-import { checkTextIndex, isTextKey, storedDefinition } from "./text-definition.ts";
+import { hasIdenticalIndex } from "./index-conflict.ts";
+import { checkTextIndex, isTextKey, normalizeIndexDefinition } from "./text-definition.ts";
 import { checkVectorIndex, vectorKind } from "./vector/vector-index.ts";
 
 /** The specification of an index to create. */
@@ -54,14 +54,14 @@ export function defineIndex(
   definition: IndexDefinition,
 ): Omit<Index, "id"> | undefined {
   const { key, expireAfterSeconds: seconds } = definition;
-  const name = definition.name ?? defaultName(key);
+  const name = definition.name ?? defaultIndexName(key);
   checkKey(key);
-  if (isIdKey(key)) return undefined;
+  if (isIdKeyPattern(key)) return undefined;
   if (name === "" || name === "*" || name === "_id_" || name.includes("\0")) {
     throw mqlError("CannotCreateIndex", `The index name '${name}' is not valid`);
   }
   if (seconds !== undefined) checkExpiry(key, seconds);
-  if (definition.isUnique === true) checkUnique(definition);
+  if (definition.isUnique === true) checkUniqueOption(definition);
   const collation = definition.collation ?? bucket.settings.collation;
   const collated = collation && makeCollation(collation);
   if (definition.partialFilter !== undefined) checkPartial(definition);
@@ -70,11 +70,11 @@ export function defineIndex(
     checkTextCollation(collated?.options);
   }
   if ([...key.values()].includes(vectorKind)) checkVectorIndex({ ...definition, name });
-  const stored = storedDefinition({ key, others: definition.others });
+  const stored = normalizeIndexDefinition({ key, others: definition.others });
   const index = {
     name,
     key: stored.key,
-    fields: fieldsOf(stored.key),
+    fields: indexFieldsOf(stored.key),
     isUnique: definition.isUnique === true,
     preparesUnique: definition.preparesUnique === true,
     isSparse: definition.isSparse === true,
@@ -88,11 +88,11 @@ export function defineIndex(
     error: undefined,
     hasLongKeys: false,
   };
-  return isThere(bucket, index) ? undefined : index;
+  return hasIdenticalIndex(bucket, index) ? undefined : index;
 }
 
 /** Throws if the definition cannot be combined with the unique option. */
-export function checkUnique({ key, preparesUnique }: IndexDefinition): void {
+export function checkUniqueOption({ key, preparesUnique }: IndexDefinition): void {
   if ([...key.values()].includes("hashed")) {
     const text = "Currently hashed indexes cannot guarantee uniqueness. Use a regular index.";
     throw mqlError(16764, text);
@@ -102,14 +102,14 @@ export function checkUnique({ key, preparesUnique }: IndexDefinition): void {
   throw mqlError("CannotCreateIndex", text);
 }
 
-export function isIdKey(key: BsonDocument): boolean {
-  return key.size === 1 && directionOf(key.get("_id") ?? null) === 1;
+export function isIdKeyPattern(key: BsonDocument): boolean {
+  return key.size === 1 && indexDirectionOf(key.get("_id") ?? null) === 1;
 }
 
 /** Returns MongoDB's default name for a key pattern, such as "a_1_b_-1". */
-export function defaultName(key: BsonDocument): string {
+export function defaultIndexName(key: BsonDocument): string {
   return Array.from(key, ([path, direction]) => {
-    return `${path}_${typeof direction === "string" ? direction : directionOf(direction)}`;
+    return `${path}_${typeof direction === "string" ? direction : indexDirectionOf(direction)}`;
   }).join("_");
 }
 
@@ -119,7 +119,7 @@ function checkKey(key: BsonDocument): void {
     throw mqlError("CannotCreateIndex", `Index keys cannot have more than ${FIELDS_MAX} fields`);
   }
   for (const [path, direction] of key) {
-    const number = directionOf(direction);
+    const number = indexDirectionOf(direction);
     if (path === "" || path.split(".").includes("")) {
       throw mqlError("CannotCreateIndex", `Index keys cannot contain an empty field: '${path}'`);
     }

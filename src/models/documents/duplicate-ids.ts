@@ -13,7 +13,7 @@ import { documentAt } from "./bucket-writer.ts";
 import type { Bucket } from "./bucket.ts";
 import { BucketCatalog } from "./catalog.ts";
 import { hasScatteredIds, placementOf } from "./placement.ts";
-import { documentsHead, HEAD_BYTES, rangeOf } from "./rows.ts";
+import { documentRowPrefix, ROW_PREFIX_BYTES, rowRangeOfPrefix } from "./rows.ts";
 
 export interface DuplicateId {
   readonly namespace: string;
@@ -66,6 +66,6 @@ function* sharedIdKeys(
 }
 
 function* idKeysIn(view: ReadView, bucket: Bucket): Generator<Key, undefined> {
-  const { start, end } = rangeOf(documentsHead(bucket.id));
-  for (const [row] of view.range(start, end)) yield row.slice(HEAD_BYTES);
+  const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));
+  for (const [row] of view.range(start, end)) yield row.slice(ROW_PREFIX_BYTES);
 }

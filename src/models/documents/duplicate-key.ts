@@ -11,7 +11,7 @@ export interface DuplicateEntry {
   readonly values: readonly (BsonValue | undefined)[];
 }
 
-export function duplicateKey(
+export function duplicateKeyError(
   collection: string,
   { index, pattern, values }: DuplicateEntry,
 ): CronosError {

@@ -16,7 +16,7 @@ const GROWTH = 4;
 /** The radix of the sort. A digit is a byte value plus one, and 0 marks the end of the fields. */
 const DIGITS = 257;
 /** Up to this many entries are sorted with insertion sort. */
-const FEW = 16;
+const INSERTION_SORT_MAX = 16;
 /** The number of entries that the sort processes before it yields. */
 const STEP_ENTRIES = 32 * 1024;
 
@@ -101,7 +101,7 @@ class RadixSort {
   readonly #moved: Uint32Array;
   readonly #digits: Uint16Array;
   /** The count of each digit, which is later replaced by the position for its next entry. */
-  readonly #places = new Uint32Array(DIGITS);
+  readonly #positions = new Uint32Array(DIGITS);
 
   constructor(bytes: Buffer, offsets: Uint32Array, fieldsAt: number) {
     this.#bytes = bytes;
@@ -116,9 +116,9 @@ class RadixSort {
     let work = 0;
     for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
       const count = part.end - part.start;
-      if (count <= FEW) this.#insertionSort(part);
+      if (count <= INSERTION_SORT_MAX) this.#insertionSort(part);
       else yield* this.#sortByDigit(part, parts);
-      work += count + FEW;
+      work += count + INSERTION_SORT_MAX;
       if (work < STEP_ENTRIES) continue;
       work = 0;
       yield;
@@ -127,7 +127,7 @@ class RadixSort {
 
   *#sortByDigit(part: Part, parts: Part[]): Pausable<void> {
     const { start, end, depth } = part;
-    this.#places.fill(0);
+    this.#positions.fill(0);
     for (let from = start; from < end; from += STEP_ENTRIES) {
       if (from > start) yield;
       this.#count(from, Math.min(from + STEP_ENTRIES, end), depth);
@@ -149,7 +149,7 @@ class RadixSort {
     for (let at = start; at < end; at++) {
       const digit = this.#digitAt(this.#offsets[at] as number, depth);
       this.#digits[at] = digit;
-      (this.#places[digit] as number)++;
+      (this.#positions[digit] as number)++;
     }
   }
 
@@ -158,11 +158,11 @@ class RadixSort {
    * entries have the same digit.
    */
   #divide({ start, end, depth }: Part, parts: Part[]): boolean {
-    const isSame = this.#places[this.#digits[start] as number] === end - start;
+    const isSame = this.#positions[this.#digits[start] as number] === end - start;
     for (let digit = 0, at = start; at < end; digit++) {
-      const count = this.#places[digit] as number;
+      const count = this.#positions[digit] as number;
       if (count > 1 && digit > 0) parts.push({ start: at, end: at + count, depth: depth + 1 });
-      this.#places[digit] = at;
+      this.#positions[digit] = at;
       at += count;
     }
     return isSame;
@@ -170,7 +170,7 @@ class RadixSort {
 
   #move(start: number, end: number): void {
     for (let at = start; at < end; at++) {
-      const place = (this.#places[this.#digits[at] as number] as number)++;
+      const place = (this.#positions[this.#digits[at] as number] as number)++;
       this.#moved[place] = this.#offsets[at] as number;
     }
   }

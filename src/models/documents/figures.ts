@@ -4,36 +4,36 @@
  */
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { figuresKey } from "./rows.ts";
+import { bucketTotalsKey } from "./rows.ts";
 
-export interface Figures {
+export interface BucketTotals {
   readonly documents: number;
   readonly bytes: number;
 }
 
-const FIGURE_BYTES = 6;
-const none: Figures = { documents: 0, bytes: 0 };
+const COUNTER_BYTES = 6;
+const none: BucketTotals = { documents: 0, bytes: 0 };
 
-export function figuresOf(view: ReadView, bucketId: number): Figures {
-  return decode(view.get(figuresKey(bucketId)));
+export function readBucketTotals(view: ReadView, bucketId: number): BucketTotals {
+  return decode(view.get(bucketTotalsKey(bucketId)));
 }
 
-function decode(value: Uint8Array | undefined): Figures {
+function decode(value: Uint8Array | undefined): BucketTotals {
   if (value === undefined) return none;
   const row = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   return {
-    documents: row.readUIntLE(0, FIGURE_BYTES),
-    bytes: row.readUIntLE(FIGURE_BYTES, FIGURE_BYTES),
+    documents: row.readUIntLE(0, COUNTER_BYTES),
+    bytes: row.readUIntLE(COUNTER_BYTES, COUNTER_BYTES),
   };
 }
 
-export function addFigures(tx: Transaction, bucketId: number, added: Figures): void {
+export function addToBucketTotals(tx: Transaction, bucketId: number, added: BucketTotals): void {
   if (added.documents === 0 && added.bytes === 0) return;
-  tx.modify(figuresKey(bucketId), (value) => {
+  tx.modify(bucketTotalsKey(bucketId), (value) => {
     const before = decode(value);
-    const row = Buffer.allocUnsafe(2 * FIGURE_BYTES);
-    row.writeUIntLE(Math.max(before.documents + added.documents, 0), 0, FIGURE_BYTES);
-    row.writeUIntLE(Math.max(before.bytes + added.bytes, 0), FIGURE_BYTES, FIGURE_BYTES);
+    const row = Buffer.allocUnsafe(2 * COUNTER_BYTES);
+    row.writeUIntLE(Math.max(before.documents + added.documents, 0), 0, COUNTER_BYTES);
+    row.writeUIntLE(Math.max(before.bytes + added.bytes, 0), COUNTER_BYTES, COUNTER_BYTES);
     return row;
   });
 }

@@ -5,7 +5,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { documentAt } from "./bucket-writer.ts";
-import { entriesHead, idKeyAt, rangeOf } from "./rows.ts";
+import { indexEntryPrefix, idKeyOffset, rowRangeOfPrefix } from "./rows.ts";
 
 /** The number of entries that the scan reads before it yields to other work. */
 const STEP_ROWS = 128;
@@ -24,14 +24,14 @@ export function* findDuplicates(
     const document = documentAt(view, bucketId, idKey);
     return { id: (document && readField(document, "_id")) ?? null, isFirst };
   };
-  const { start, end } = rangeOf(entriesHead(indexId));
+  const { start, end } = rowRangeOfPrefix(indexEntryPrefix(indexId));
   let lastKey = "";
   let rows = 0;
   /** The id key of the previous document, as long as no other document shares its index key. */
   let alone: Key | undefined;
   for (const [row, value] of view.range(start, end)) {
     if (++rows % STEP_ROWS === 0) yield undefined;
-    const at = idKeyAt(row, value);
+    const at = idKeyOffset(row, value);
     const key = row.slice(0, at);
     const idKey = row.slice(at);
     if (key !== lastKey) {

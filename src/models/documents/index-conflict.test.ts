@@ -4,7 +4,7 @@ import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
 import { withIndex } from "./bucket.ts";
 import type { Bucket } from "./bucket.ts";
-import { defaultSettings } from "./catalog.ts";
+import { defaultBucketSettings } from "./catalog.ts";
 import { defineIndex } from "./define-index.ts";
 import type { IndexDefinition } from "./define-index.ts";
 
@@ -13,7 +13,7 @@ const empty: Bucket = {
   namespaceId: 0,
   name: "b",
   uuid: Buffer.alloc(16),
-  settings: defaultSettings,
+  settings: defaultBucketSettings,
   indexes: [],
   isRemoved: false,
   hasLongIds: false,

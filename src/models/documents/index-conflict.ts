@@ -25,7 +25,7 @@ const SHOWN_MAX = 2_000;
  * Returns whether an identical index exists. Throws on a conflict, for example if a different index
  * has this name or an equivalent index has another name.
  */
-export function isThere({ indexes }: Bucket, index: NewIndex): boolean {
+export function hasIdenticalIndex({ indexes }: Bucket, index: NewIndex): boolean {
   const sameName = indexes.find(({ name }) => name === index.name);
   if (sameName !== undefined) {
     if (!isEquivalent(sameName, index)) {
@@ -33,11 +33,11 @@ export function isThere({ indexes }: Bucket, index: NewIndex): boolean {
         "An existing index has the same name as the requested index. When index names are not " +
         "specified, they are auto generated and can cause conflicts. Please refer to our " +
         "documentation.";
-      throw conflict("IndexKeySpecsConflict", `${text} ${shownBoth(index, sameName)}`);
+      throw conflict("IndexKeySpecsConflict", `${text} ${formatBothIndexes(index, sameName)}`);
     }
     if (hasSameOptions(sameName, index)) return true;
     const text = "An equivalent index already exists with the same name but different options.";
-    throw conflict("IndexOptionsConflict", `${text} ${shownBoth(index, sameName)}`);
+    throw conflict("IndexOptionsConflict", `${text} ${formatBothIndexes(index, sameName)}`);
   }
   const other = indexes.find((each) => isEquivalent(each, index));
   if (other !== undefined) {
@@ -46,7 +46,7 @@ export function isThere({ indexes }: Bucket, index: NewIndex): boolean {
       throw conflict("IndexOptionsConflict", text);
     }
     const text = "An equivalent index already exists with a different name and options.";
-    throw conflict("IndexOptionsConflict", `${text} ${shownBoth(index, other)}`);
+    throw conflict("IndexOptionsConflict", `${text} ${formatBothIndexes(index, other)}`);
   }
   const text = isTextKey(index.key) ? indexes.find(({ key }) => isTextKey(key)) : undefined;
   if (text === undefined) return false;
@@ -77,12 +77,12 @@ function hasSameOptions(a: NewIndex, b: NewIndex): boolean {
   return comparedOptions.every((name) => areEqual(a.others?.get(name), b.others?.get(name)));
 }
 
-function shownBoth(asked: NewIndex, there: NewIndex): string {
-  return `Requested index: ${shown(asked)}, existing index: ${shown(there)}`;
+function formatBothIndexes(asked: NewIndex, there: NewIndex): string {
+  return `Requested index: ${formatIndex(asked)}, existing index: ${formatIndex(there)}`;
 }
 
 /** Formats an index with all its options, in MongoDB's order. */
-function shown(index: NewIndex): string {
+function formatIndex(index: NewIndex): string {
   const fields: Readonly<Record<string, BsonValue | undefined>> = {
     v: 2,
     unique: index.isUnique || undefined,

@@ -22,13 +22,13 @@ import type { BucketWriter } from "./bucket-writer.ts";
 import { EntryBatch } from "./entry-batch.ts";
 import type { BatchEntry } from "./entry-batch.ts";
 import {
-  batchKey,
-  documentsHead,
-  entriesHead,
+  indexBatchKey,
+  documentRowPrefix,
+  indexEntryPrefix,
   entryValue,
-  HEAD_BYTES,
-  rangeOf,
-  removedHead,
+  ROW_PREFIX_BYTES,
+  rowRangeOfPrefix,
+  removedEntryPrefix,
 } from "./rows.ts";
 
 /**
@@ -47,14 +47,14 @@ const CHECKED_DOCUMENTS = 8;
 const GROWTH = 32;
 const COUNTER_BYTES = 4;
 
-export interface FillPlace {
+export interface IndexFillPosition {
   readonly bucketId: number;
   readonly indexId: number;
   /** The id key of the last document that is fully indexed, or undefined if there is none yet. */
   readonly reached: Key | undefined;
 }
 
-export interface FillSlice {
+export interface IndexFillSlice {
   readonly writer: BucketWriter;
   readonly isOver: () => boolean;
   /** The memory limit of the batch. */
@@ -63,7 +63,7 @@ export interface FillSlice {
 
 /** Reads, sorts and writes one batch of index entries. */
 export class IndexFill {
-  readonly #place: FillPlace;
+  readonly #position: IndexFillPosition;
   readonly #entries: EntryBatch;
   /** The maximum number of operations that this batch may spend reading documents. */
   readonly #readsMax: number;
@@ -77,10 +77,10 @@ export class IndexFill {
   #stored: Buffer | undefined;
 
   /** `before` is the previous batch that this process completed, if any. */
-  constructor(place: FillPlace, before?: IndexFill) {
+  constructor(place: IndexFillPosition, before?: IndexFill) {
     this.#readsMax = before === undefined ? 1 : before.#readsMax * GROWTH;
-    this.#place = place;
-    this.#entries = new EntryBatch(entriesHead(place.indexId));
+    this.#position = place;
+    this.#entries = new EntryBatch(indexEntryPrefix(place.indexId));
     this.#lastRead = place.reached;
   }
 
@@ -100,25 +100,25 @@ export class IndexFill {
 
   /** Returns whether `view` contains all operations of the batch so far. */
   isCurrent(view: ReadView, reached: Key | undefined): boolean {
-    const row = view.get(batchKey(this.#place.indexId));
-    if (row === undefined || reached !== this.#place.reached) return false;
+    const row = view.get(indexBatchKey(this.#position.indexId));
+    if (row === undefined || reached !== this.#position.reached) return false;
     return this.#stored?.equals(row) === true;
   }
 
   /** Advances the batch for one time slice of a few milliseconds. */
-  advance(tx: Transaction, slice: FillSlice): void {
+  advance(tx: Transaction, slice: IndexFillSlice): void {
     // Clear this first, so that isCurrent() returns false after an error.
     this.#stored = undefined;
     if (this.#isReading) this.#read(tx, slice);
     this.#isWriting = !this.#isReading && this.#sort(slice);
     this.#isDone = this.#isWriting && this.#write(tx);
     this.#stored = keyToBytes(keyU32(++this.#operations) + (this.#lastRead ?? ""));
-    tx.put(batchKey(this.#place.indexId), this.#stored);
+    tx.put(indexBatchKey(this.#position.indexId), this.#stored);
   }
 
-  #read(tx: Transaction, { writer, isOver, bytesMax }: FillSlice): void {
-    const { bucketId, indexId } = this.#place;
-    const head = documentsHead(bucketId);
+  #read(tx: Transaction, { writer, isOver, bytesMax }: IndexFillSlice): void {
+    const { bucketId, indexId } = this.#position;
+    const head = documentRowPrefix(bucketId);
     const start = this.#lastRead === undefined ? head : `${head}${this.#lastRead}\0`;
     const keysOf = writer.keysToAdd(indexId);
     const add = (document: Buffer): void => {
@@ -139,11 +139,11 @@ export class IndexFill {
         return true;
       }
     };
-    for (const [row, value] of tx.range(start, rangeOf(head).end, { where })) {
+    for (const [row, value] of tx.range(start, rowRangeOfPrefix(head).end, { where })) {
       add(asBuffer(value));
       count = 0;
       bytes = 0;
-      this.#lastRead = row.slice(HEAD_BYTES);
+      this.#lastRead = row.slice(ROW_PREFIX_BYTES);
       const isFull = this.#entries.bytes >= bytesMax;
       if (!isFull && !isOver()) continue;
       this.#isReading = !isFull && this.#operations + 1 < this.#readsMax;
@@ -154,7 +154,7 @@ export class IndexFill {
   }
 
   /** Continues the sort. Returns true when it is complete. */
-  #sort({ isOver }: FillSlice): boolean {
+  #sort({ isOver }: IndexFillSlice): boolean {
     this.#sorting ??= this.#entries.sort();
     while (this.#sorting.next().done !== true) if (isOver()) return false;
     return true;
@@ -180,15 +180,15 @@ export class IndexFill {
     const first = entries[0];
     const last = entries.at(-1);
     if (first === undefined || last === undefined) return entries;
-    const head = removedHead(this.#place.indexId);
-    const rowOf = ({ row }: BatchEntry): Key => head + row.slice(HEAD_BYTES);
+    const head = removedEntryPrefix(this.#position.indexId);
+    const rowOf = ({ row }: BatchEntry): Key => head + row.slice(ROW_PREFIX_BYTES);
     const [some] = view.range(rowOf(first), `${rowOf(last)}\0`, { limit: 1 });
     return some === undefined ? entries : entries.filter((each) => !view.get(rowOf(each)));
   }
 }
 
 /** Returns the last id key that the running batch has read, or undefined if there is none. */
-export function readByBatch(view: ReadView, indexId: number): Key | undefined {
-  const row = view.get(batchKey(indexId));
+export function lastIdReadByBatch(view: ReadView, indexId: number): Key | undefined {
+  const row = view.get(indexBatchKey(indexId));
   return (row && asBuffer(row).toString("latin1", COUNTER_BYTES)) || undefined;
 }

@@ -6,7 +6,7 @@ import { undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
 import { IndexRules } from "./bucket-rules.ts";
-import { fieldsOf } from "./bucket.ts";
+import { indexFieldsOf } from "./bucket.ts";
 import type { Index } from "./bucket.ts";
 
 function rulesOf(key: object, more: Partial<Index> = {}): IndexRules {
@@ -15,7 +15,7 @@ function rulesOf(key: object, more: Partial<Index> = {}): IndexRules {
     id: 1,
     name: "i",
     key: given,
-    fields: fieldsOf(given),
+    fields: indexFieldsOf(given),
     isUnique: false,
     isSparse: false,
     partialFilter: undefined,

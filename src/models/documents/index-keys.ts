@@ -18,7 +18,7 @@ import { bsonTypes, nameOfType, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Index } from "./bucket.ts";
-import { FIELDS_BYTES_MAX, shortKey } from "./rows.ts";
+import { FIELDS_BYTES_MAX, shortenKey } from "./rows.ts";
 
 /** Converts a string to the form that an index with a collation stores. */
 export type FoldText = (text: string) => string;
@@ -31,7 +31,7 @@ interface Path {
 }
 
 /** The point that following a path has reached: a final value, or an array to expand. */
-interface Place {
+interface PathPosition {
   /** The value reached, or undefined if the field is missing. */
   readonly value: RawValue | undefined;
   /** The number of path components followed so far. */
@@ -65,7 +65,7 @@ const widerTypes: ReadonlyMap<number, readonly number[]> = new Map([
 const emptyArrayKey = orderedKey(undefinedValue);
 
 /** Finds the keys of documents in one index. */
-export class KeyFinder {
+export class IndexKeyExtractor {
   readonly #index: Index;
   readonly #paths: readonly Path[];
   readonly #foldText: FoldText | undefined;
@@ -80,19 +80,19 @@ export class KeyFinder {
     }));
   }
 
-  #placesIn(bytes: Buffer): readonly Place[] {
+  #positionsIn(bytes: Buffer): readonly PathPosition[] {
     const start = { bytes, at: 0 };
     return this.#paths.map((path) => follow(path, start, 0));
   }
 
   /** Returns the document's keys. Throws on parallel arrays or a type that the index rejects. */
   keysOf(document: Buffer): DocumentKeys {
-    const places = this.#placesIn(document);
+    const places = this.#positionsIn(document);
     const isMissing = places.every(({ value }) => value === undefined);
     if (!places.some(({ isAtArray }) => isAtArray)) {
       const key = this.#join(places);
       return {
-        keys: [shortKey(key, FIELDS_BYTES_MAX)],
+        keys: [shortenKey(key, FIELDS_BYTES_MAX)],
         multikey: places.some(isInArray) ? places.map(this.#depthInArray) : undefined,
         hasLongKeys: key.length > FIELDS_BYTES_MAX,
         isMissing,
@@ -105,30 +105,30 @@ export class KeyFinder {
       // As in MongoDB, elements without any of the fields are left out, too.
       if (this.#index.isSparse && from.every(({ value }) => value === undefined)) return;
       hasLongKeys ||= key.length > FIELDS_BYTES_MAX;
-      found.add(shortKey(key, FIELDS_BYTES_MAX));
+      found.add(shortenKey(key, FIELDS_BYTES_MAX));
     });
     return { keys: [...found], multikey, hasLongKeys, isMissing };
   }
 
-  readonly #depthInArray = (place: Place, at: number): number => {
+  readonly #depthInArray = (place: PathPosition, at: number): number => {
     return isInArray(place) ? (this.#paths[at] as Path).names.length : 0;
   };
 
   /** Returns the field values that produced `key`, for use in error messages. */
   valuesOf(document: Buffer, key: Key): readonly (BsonValue | undefined)[] {
-    const places = this.#placesIn(document);
+    const places = this.#positionsIn(document);
     let found = places;
     this.#expand(places, [], (each, from) => {
-      if (shortKey(each, FIELDS_BYTES_MAX) === key) found = [...from];
+      if (shortenKey(each, FIELDS_BYTES_MAX) === key) found = [...from];
     });
     return found.map(({ value }) => value && readValue(value));
   }
 
   /** Calls `add` for each element of the array that the fields have reached, recursively. */
   #expand(
-    places: readonly Place[],
+    places: readonly PathPosition[],
     multikey: number[],
-    add: (key: Key, from: readonly Place[]) => void,
+    add: (key: Key, from: readonly PathPosition[]) => void,
   ): void {
     const first = places.findIndex(({ isAtArray }) => isAtArray);
     if (first < 0) {
@@ -159,16 +159,16 @@ export class KeyFinder {
     return mqlError("CannotIndexParallelArrays", `cannot index parallel arrays ${names.join(" ")}`);
   }
 
-  #join(places: readonly Place[]): Key {
+  #join(places: readonly PathPosition[]): Key {
     let key = "";
     for (let at = 0; at < places.length; at++) {
-      const part = this.#keyAt(places[at] as Place, at);
+      const part = this.#keyAt(places[at] as PathPosition, at);
       key += this.#paths[at]?.isDescending === true ? invertedKey(part) : part;
     }
     return key;
   }
 
-  #keyAt({ value, isAtArray, depth }: Place, at: number): Key {
+  #keyAt({ value, isAtArray, depth }: PathPosition, at: number): Key {
     if (value === undefined) return missingValueKey;
     // Only an empty array is left at this point.
     if (isAtArray) return depth === this.#paths[at]?.names.length ? emptyArrayKey : missingValueKey;
@@ -196,12 +196,16 @@ export class KeyFinder {
   }
 }
 
-function isInArray(place: Place): boolean {
+function isInArray(place: PathPosition): boolean {
   return place.isInArray === true;
 }
 
 /** Follows a path from a document until it ends, is missing, or meets an array. */
-function follow(path: Path, { bytes, at }: Pick<RawValue, "bytes" | "at">, depth: number): Place {
+function follow(
+  path: Path,
+  { bytes, at }: Pick<RawValue, "bytes" | "at">,
+  depth: number,
+): PathPosition {
   const { names } = path;
   let from = at;
   for (let next = depth; ;) {
@@ -223,7 +227,7 @@ function follow(path: Path, { bytes, at }: Pick<RawValue, "bytes" | "at">, depth
  * Continues a path at an array. A numeric component is an array index, unless an element has a
  * field of that name.
  */
-function followArray(path: Path, array: RawValue, depth: number): Place {
+function followArray(path: Path, array: RawValue, depth: number): PathPosition {
   const name = path.names[depth];
   if (name !== undefined && isIndex(name)) {
     const element = findElement(array.bytes, array.at, name);
@@ -252,7 +256,7 @@ function haveField(array: RawValue, name: Buffer): boolean {
 }
 
 /** Continues a path into one element of the array that it has reached. */
-function enter(path: Path, { depth }: Place, element: RawValue): Place {
+function enter(path: Path, { depth }: PathPosition, element: RawValue): PathPosition {
   // An array directly inside an array is indexed as a single value.
   if (depth === path.names.length) return { value: element, depth, isAtArray: false };
   if (element.type !== bsonTypes.document) return { value: undefined, depth, isAtArray: false };

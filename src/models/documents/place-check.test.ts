@@ -4,13 +4,13 @@ import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
 import type { Index } from "./bucket.ts";
-import { PlaceCheck } from "./place-check.ts";
+import { GeoFieldValidator } from "./place-check.ts";
 
 function codeOf(kind: string, place: string, others = "{}"): number | undefined {
   const index = { key: new Map([["at", kind]]), others: parseExtendedDocument(others) };
   const document = encodeDocument(parseExtendedDocument(`{"_id": 1, "at": ${place}}`));
   try {
-    for (const check of PlaceCheck.of([index as unknown as Index])) check.check(document);
+    for (const check of GeoFieldValidator.of([index as unknown as Index])) check.check(document);
     return undefined;
   } catch (error) {
     return mongoCodeOf(error);

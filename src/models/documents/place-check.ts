@@ -32,7 +32,7 @@ import { sameFieldsTest } from "./search/same-fields.ts";
 /** Throws an error with the reason if the value is not a valid geometry. */
 type Check = (value: GeoValue) => void;
 
-export class PlaceCheck {
+export class GeoFieldValidator {
   readonly #names: readonly string[];
   readonly #reader: FieldReader;
   readonly #hasSameBytes: (a: Buffer, b: Buffer) => boolean;
@@ -47,14 +47,14 @@ export class PlaceCheck {
     this.#partial = partial;
   }
 
-  static of(indexes: readonly Index[]): readonly PlaceCheck[] {
+  static of(indexes: readonly Index[]): readonly GeoFieldValidator[] {
     return indexes.flatMap(({ key, others, partialFilter }) => {
       return [...key].flatMap(([path, kind]) => {
         if (kind !== "2dsphere" && kind !== "2d") return [];
         const partial = partialFilter && compileFilter(partialFilter, { now: 0 });
-        if (kind === "2dsphere") return new PlaceCheck(path, checkOnSphere, partial);
+        if (kind === "2dsphere") return new GeoFieldValidator(path, checkOnSphere, partial);
         const interval = planeInterval(others);
-        return new PlaceCheck(
+        return new GeoFieldValidator(
           path,
           (value) => checkOnPlane(decodeGeoValue(value), interval),
           partial,

@@ -2,8 +2,8 @@
 import { mqlError } from "../../mql/mql-error.ts";
 import { showValue } from "../../mql/show-value.ts";
 import type { Bucket } from "./bucket.ts";
-import { bucketAway, placementOf, shardKeyOf, shardOfSlot } from "./placement.ts";
-import type { Layout } from "./placement.ts";
+import { bucketMovedError, placementOf, shardKeyOf, shardOfSlot } from "./placement.ts";
+import type { BucketShardLayout } from "./placement.ts";
 
 type Written = Readonly<Record<"before" | "after", Buffer | undefined>>;
 
@@ -16,7 +16,7 @@ export function isMovable({ settings: { others } }: Bucket): boolean {
 }
 
 /** Throws unless the bucket can have this layout. */
-export function checkLayout(bucket: Bucket, layout: Layout): void {
+export function checkLayout(bucket: Bucket, layout: BucketShardLayout): void {
   const { name, indexes } = bucket;
   if (!isMovable(bucket)) {
     const text = `Bucket '${name}' is a view or capped, so it must stay whole on shard 0`;
@@ -35,11 +35,11 @@ export function checkLayout(bucket: Bucket, layout: Layout): void {
  * Throws unless `shard` may write the document. If the document belongs on another shard, the error
  * names that shard in `details.owner`.
  */
-export function checkOwner(bucket: Bucket, shard: number, written: Written): void {
+export function checkOwningShard(bucket: Bucket, shard: number, written: Written): void {
   const placement = placementOf(bucket);
   const { before, after } = written;
   const { shards, move } = placement;
-  if (move?.phase === "fenced" || !shards.includes(shard)) throw bucketAway(bucket.name);
+  if (move?.phase === "fenced" || !shards.includes(shard)) throw bucketMovedError(bucket.name);
   if (shards.length === 1 || after === undefined) return;
   const key = shardKeyOf(placement);
   const slot = key.slotOf(after);

@@ -12,7 +12,7 @@ import { documentOf } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { ShardKey } from "../../mql/divided/shard-key.ts";
 
-export interface Layout {
+export interface BucketShardLayout {
   /** The shards in ascending order. Slot `s` is stored on `shards[s % shards.length]`. */
   readonly shards: readonly number[];
   /** The shard key of a divided bucket. */
@@ -28,7 +28,7 @@ export type MovePhase = "copying" | "held" | "fenced";
  * A move in progress. It copies the documents under a new bucket id, and the copy is invisible
  * until it replaces the bucket.
  */
-export interface BucketMove extends Layout {
+export interface BucketMove extends BucketShardLayout {
   /** The bucket id of the copy. The copy's indexes use the ids that follow it. */
   readonly id: number;
   /** The ids of the bucket's indexes when the move began. */
@@ -36,7 +36,7 @@ export interface BucketMove extends Layout {
   readonly phase: MovePhase;
 }
 
-export interface BucketPlacement extends Layout {
+export interface BucketPlacement extends BucketShardLayout {
   readonly move?: BucketMove | undefined;
 }
 
@@ -51,7 +51,7 @@ export function placementOf({ placement = unplaced }: Placed): BucketPlacement {
   return placement;
 }
 
-export function isOnlyOn(bucket: Placed, shard: number): boolean {
+export function isOnlyOnShard(bucket: Placed, shard: number): boolean {
   const { shards } = placementOf(bucket);
   return shards.length === 1 && shards[0] === shard;
 }
@@ -61,24 +61,24 @@ export function hasScatteredIds({ placement }: Placed): boolean {
   return placement !== undefined && placement.shards.length > 1 && !placement.key?.has("_id");
 }
 
-export function isHeld({ placement }: Placed): boolean {
+export function isBlockedByMove({ placement }: Placed): boolean {
   return placement?.move !== undefined && placement.move.phase !== "copying";
 }
 
-export function hashedKey(fields: readonly string[]): BsonDocument {
+export function hashedKeyPattern(fields: readonly string[]): BsonDocument {
   return new Map(fields.map((field) => [field, "hashed"]));
 }
 
-export function shardKeyOf({ key }: Pick<Layout, "key">): ShardKey {
+export function shardKeyOf({ key }: Pick<BucketShardLayout, "key">): ShardKey {
   return getOrCreate(shardKeys, must(key), () => new ShardKey(must(key)));
 }
 
-export function shardOfSlot({ shards }: Layout, slot: number): number {
+export function shardOfSlot({ shards }: BucketShardLayout, slot: number): number {
   return shards[slot % shards.length] as number;
 }
 
 /** Returns the shard that owns the document. Throws if its shard key is an array. */
-export function shardOfDocument(layout: Layout, document: Buffer): number {
+export function shardOfDocument(layout: BucketShardLayout, document: Buffer): number {
   return shardOfSlot(layout, layout.shards.length === 1 ? 0 : shardKeyOf(layout).slotOf(document));
 }
 
@@ -96,11 +96,11 @@ export function decodePlacement(row: BsonDocument): BucketPlacement {
  * Returns the error for a bucket that is moving or is on another shard. The request had no effect,
  * so the caller can look up the bucket again and retry.
  */
-export function bucketAway(name: string): CronosError {
+export function bucketMovedError(name: string): CronosError {
   const text = `Bucket '${name}' is moving, or is on another shard: send the request again`;
   return movedError(text, { isBucketAway: true });
 }
 
-export function isBucketAway(error: unknown): boolean {
+export function isBucketMovedError(error: unknown): boolean {
   return isCronosError(error) && error.details["isBucketAway"] === true;
 }

@@ -6,10 +6,10 @@ import { readDocument } from "../../bson/read.ts";
 import { documentOf } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import type { WrittenDocument } from "./bucket-writer.ts";
-import type { ChangedPlace } from "./changes.ts";
+import type { ChangedBucket } from "./changes.ts";
 import { UnwatchedWrites } from "./recent-changes.ts";
 
-interface Head extends Omit<ChangedPlace, "uuid"> {
+interface Head extends Omit<ChangedBucket, "uuid"> {
   readonly uuid?: string;
   /** The comma-separated kinds of the writes. It is absent if they exceeded the memory limit. */
   readonly kinds?: string;
@@ -18,7 +18,7 @@ interface Head extends Omit<ChangedPlace, "uuid"> {
 /** The encoding of "no document". It is unambiguous because every stored document has an _id. */
 const none = encodeDocument(new Map());
 
-export function encodeWrites(place: ChangedPlace, { fits, written }: UnwatchedWrites): Buffer {
+export function encodeWrites(place: ChangedBucket, { fits, written }: UnwatchedWrites): Buffer {
   const { namespace, bucket } = place;
   const kinds = fits ? written.map(({ kind }) => kind).join() : undefined;
   const head = documentOf({ namespace, bucket, uuid: place.uuid?.toString("hex"), kinds });
@@ -27,7 +27,7 @@ export function encodeWrites(place: ChangedPlace, { fits, written }: UnwatchedWr
   return Buffer.concat(parts);
 }
 
-export function decodeWrites(bytes: Buffer): [ChangedPlace, UnwatchedWrites] {
+export function decodeWrites(bytes: Buffer): [ChangedBucket, UnwatchedWrites] {
   let at = bytes.readInt32LE();
   const head = Object.fromEntries(readDocument(bytes.subarray(0, at))) as unknown as Head;
   const next = (): Buffer | undefined => {

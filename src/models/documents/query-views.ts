@@ -13,9 +13,15 @@ import { sameBytes } from "../../shard/read-refresh.ts";
 import type { CheckedView, TrackedQuery, QueryStates } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket } from "./bucket.ts";
-import { figuresOf } from "./figures.ts";
-import { isPlain } from "./plan/key-ranges.ts";
-import { documentsHead, entriesHead, HEAD_BYTES, idKeyAt, rangeOf } from "./rows.ts";
+import { readBucketTotals } from "./figures.ts";
+import { isCollationIndependent } from "./plan/key-ranges.ts";
+import {
+  documentRowPrefix,
+  indexEntryPrefix,
+  ROW_PREFIX_BYTES,
+  idKeyOffset,
+  rowRangeOfPrefix,
+} from "./rows.ts";
 
 export interface FilteredRead {
   readonly bucketId: number;
@@ -25,16 +31,16 @@ export interface FilteredRead {
   readonly isCount?: boolean | undefined;
 }
 
-const entryKind = entriesHead(0).slice(0, 2);
+const entryKind = indexEntryPrefix(0).slice(0, 2);
 
 /** Returns a view for finding the documents that match a filter. It works with any plan. */
 export function viewForFilter(view: CheckedView, read: FilteredRead): ReadView {
   if (view.forQuery === undefined) return view;
   const { bucketId, filter, isCount = false } = read;
-  const head = documentsHead(bucketId);
+  const head = documentRowPrefix(bucketId);
   let mayMatch: ((document: Buffer) => boolean | undefined) | undefined;
   const affects = (key: Key, states: QueryStates): boolean => {
-    const idKey = key.startsWith(head) ? key.slice(HEAD_BYTES) : idKeyInEntry(key, states);
+    const idKey = key.startsWith(head) ? key.slice(ROW_PREFIX_BYTES) : idKeyInEntry(key, states);
     if (idKey === undefined) return !key.startsWith(entryKind);
     const before = states.before.get(head + idKey);
     const after = states.after.get(head + idKey);
@@ -43,13 +49,13 @@ export function viewForFilter(view: CheckedView, read: FilteredRead): ReadView {
     const [did, does] = [before, after].map((row) => row !== undefined && test(asBuffer(row)));
     return isCount ? did === undefined || did !== does : did !== false || does !== false;
   };
-  return view.forQuery({ affects, scope: rangeOf(head) });
+  return view.forQuery({ affects, scope: rowRangeOfPrefix(head) });
 }
 
 /** Returns the id key in an index entry, or undefined if `key` is not an entry in either state. */
 function idKeyInEntry(key: Key, { before, after }: QueryStates): Key | undefined {
   const value = key.startsWith(entryKind) ? (after.get(key) ?? before.get(key)) : undefined;
-  return value && key.slice(idKeyAt(key, value));
+  return value && key.slice(idKeyOffset(key, value));
 }
 
 /**
@@ -80,7 +86,7 @@ function cheapPart(node: FilterNode): FilterNode {
   if (node.kind === "and" || node.kind === "or") {
     return { kind: node.kind, filters: node.filters.map(cheapPart) };
   }
-  return node.kind === "compare" && isPlain(node.value) ? node : { kind: "always" };
+  return node.kind === "compare" && isCollationIndependent(node.value) ? node : { kind: "always" };
 }
 
 /**
@@ -89,7 +95,9 @@ function cheapPart(node: FilterNode): FilterNode {
  */
 export function viewForCount(view: CheckedView, bucketId: number): ReadView {
   const affects = (_: Key, { before, after }: QueryStates): boolean => {
-    return figuresOf(before, bucketId).documents !== figuresOf(after, bucketId).documents;
+    return (
+      readBucketTotals(before, bucketId).documents !== readBucketTotals(after, bucketId).documents
+    );
   };
   return view.forQuery?.({ affects }) ?? view;
 }

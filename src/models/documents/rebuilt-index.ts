@@ -11,16 +11,16 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
-import { dropEntries } from "./catalog.ts";
+import { dropIndexEntries } from "./catalog.ts";
 import type { BucketCatalog } from "./catalog.ts";
-import { buildKey, CHECKING } from "./rows.ts";
+import { indexBuildKey, UNIQUE_CHECK_MARKER } from "./rows.ts";
 
 /** Deletes the stale entries of a bucket's indexes, whose builds then start from the beginning. */
 export function dropStaleEntries(tx: Transaction, catalog: BucketCatalog, bucket: Bucket): void {
   let now = bucket;
   for (const index of bucket.indexes) {
     if (index.hasStaleEntries !== true) continue;
-    dropEntries(tx, index.id);
+    dropIndexEntries(tx, index.id);
     now = withIndex(now, { ...index, hasStaleEntries: false, error: undefined });
   }
   if (now !== bucket) catalog.save(tx, now);
@@ -30,7 +30,10 @@ export function dropStaleEntries(tx: Transaction, catalog: BucketCatalog, bucket
 export function lacksUniqueEntries(view: Pick<ReadView, "get">, index: Index): boolean {
   if (index.isRebuilding !== true || index.fields.length === 0) return false;
   if (!index.isUnique && !index.preparesUnique) return false;
-  return index.hasStaleEntries === true || reachedBy(view, index)?.startsWith(CHECKING) !== true;
+  return (
+    index.hasStaleEntries === true ||
+    indexBuildPosition(view, index)?.startsWith(UNIQUE_CHECK_MARKER) !== true
+  );
 }
 
 /** Whether a rebuild has found that a unique index has documents with the same key. */
@@ -39,10 +42,10 @@ export function hasDuplicates({ state, isUnique, error }: Index): boolean {
 }
 
 /** Returns the stored position of an index build, or undefined if it has made no progress. */
-export function reachedBy(
+export function indexBuildPosition(
   view: Pick<ReadView, "get">,
   { id }: Pick<Index, "id">,
 ): string | undefined {
-  const stored = view.get(buildKey(id));
+  const stored = view.get(indexBuildKey(id));
   return stored && asBuffer(stored).toString("latin1");
 }

@@ -5,18 +5,18 @@ import { encoded } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import {
   dropReceipts,
-  findInserted,
+  findInsertReceipts,
   findReceipt,
   hasReceipts,
   pruneReceipts,
-  putApart,
-  putInserted,
-  putWritten,
-  RECEIPT_KEPT_MS,
-  writeSession,
+  putReceiptDocument,
+  putInsertReceipt,
+  putWriteReceipt,
+  RECEIPT_RETENTION_MS,
+  receiptSessionKey,
 } from "./receipts.ts";
 
-const session = writeSession("s");
+const session = receiptSessionKey("s");
 const name = { session, number: 5n, statement: 0 };
 const of = encoded({ _id: "ann", a: 1 });
 
@@ -24,7 +24,7 @@ test("a receipt returns the outcome to a retry with the same command number", as
   const { shard } = await openTestShard();
   const answer = encoded({ a: 1 });
   for (const given of [undefined, null, answer]) {
-    shard.run((tx) => putWritten(tx, name, { kind: "update", of, answer: given }));
+    shard.run((tx) => putWriteReceipt(tx, name, { kind: "update", of, answer: given }));
     const found = findReceipt(shard.tip, name);
     assert.deepEqual(found, { kind: "update", count: 1, id: "ann", answer: given });
   }
@@ -39,24 +39,24 @@ test("a reply document that does not fit in the operation is stored in a separat
   const answer = encoded({ _id: "ann", text: "x".repeat(16_000_000) });
   const isWhole = shard.run((tx) => {
     tx.put("other", Buffer.alloc(20_000_000));
-    return putWritten(tx, name, { kind: "delete", of, answer });
+    return putWriteReceipt(tx, name, { kind: "delete", of, answer });
   });
   assert.equal(isWhole, false);
   assert.throws(() => findReceipt(shard.tip, name), isCode(217));
-  shard.run((tx) => putApart(tx, name, answer));
+  shard.run((tx) => putReceiptDocument(tx, name, answer));
   assert.ok(findReceipt(shard.tip, name)?.answer?.equals(answer));
   await shard.close();
 });
 
-test("findInserted() returns the inserts of one command from a given statement onwards", async () => {
+test("findInsertReceipts() returns the inserts of one command from a given statement onwards", async () => {
   const { shard } = await openTestShard();
   shard.run((tx) => {
-    putInserted(tx, { ...name, number: 4n, statement: 9 }, 1);
-    putInserted(tx, { ...name, statement: 1 }, 1);
-    putInserted(tx, { ...name, statement: 3 }, 4);
-    putInserted(tx, { ...name, statement: 20 }, 1);
+    putInsertReceipt(tx, { ...name, number: 4n, statement: 9 }, 1);
+    putInsertReceipt(tx, { ...name, statement: 1 }, 1);
+    putInsertReceipt(tx, { ...name, statement: 3 }, 4);
+    putInsertReceipt(tx, { ...name, statement: 20 }, 1);
   });
-  const found = findInserted(shard.tip, { ...name, statement: 2 }, 10);
+  const found = findInsertReceipts(shard.tip, { ...name, statement: 2 }, 10);
   assert.deepEqual([...found], [[1, 4]]);
   await shard.close();
 });
@@ -66,9 +66,9 @@ test("receipts are deleted with their session or after half an hour", async () =
   const put = (each: string, count: number): void =>
     shard.run((tx) => {
       for (let statement = 0; statement < count; statement++) {
-        putWritten(
+        putWriteReceipt(
           tx,
-          { session: writeSession(each), number: 1n, statement },
+          { session: receiptSessionKey(each), number: 1n, statement },
           {
             kind: "update",
             of,
@@ -80,7 +80,7 @@ test("receipts are deleted with their session or after half an hour", async () =
   shard.run((tx) => dropReceipts(tx, session));
   assert.equal(hasReceipts(shard.tip), false);
   put("s", 1_500);
-  await clock.advance(RECEIPT_KEPT_MS + 1);
+  await clock.advance(RECEIPT_RETENTION_MS + 1);
   put("t", 1);
   const next = shard.run((tx) => pruneReceipts(tx));
   assert.ok(next !== undefined);

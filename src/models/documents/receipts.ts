@@ -25,10 +25,10 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { rangeOf, receiptKind } from "./rows.ts";
+import { rowRangeOfPrefix, receiptKind } from "./rows.ts";
 
 /** How long a client may wait before it sends a write again. */
-export const RECEIPT_KEPT_MS = 30 * 60 * 1000;
+export const RECEIPT_RETENTION_MS = 30 * 60 * 1000;
 const SESSION_BYTES = 16;
 /** The maximum number of rows that pruneReceipts() examines in one operation. */
 const PRUNED_MAX = 1_000;
@@ -43,8 +43,8 @@ const receiptKinds = ["insert", "update", "upsert", "delete"] as const;
 const INSERT = receiptKinds.indexOf("insert");
 
 /** Identifies one statement of a retryable command. */
-export interface WriteName {
-  /** The client's session: see writeSession(). */
+export interface RetryableWriteId {
+  /** The client's session: see receiptSessionKey(). */
   readonly session: Key;
   /** The number of the command, which increases within a session. */
   readonly number: bigint;
@@ -53,10 +53,10 @@ export interface WriteName {
 }
 
 /**
- * Converts a session id to the form used in `WriteName`, which is the key of the session's first
- * receipt row. Callers can cache the result to avoid hashing on every write.
+ * Converts a session id to the form used in `RetryableWriteId`, which is the key of the session's
+ * first receipt row. Callers can cache the result to avoid hashing on every write.
  */
-export function writeSession(id: string): Key {
+export function receiptSessionKey(id: string): Key {
   return joinKey(receiptKind, sha256(id).slice(0, SESSION_BYTES));
 }
 
@@ -76,9 +76,9 @@ export interface Receipt {
  * Writes the receipt of an insert. `inserted` is either the number of consecutive statements
  * starting at `name`, or a list of statement numbers.
  */
-export function putInserted(
+export function putInsertReceipt(
   tx: Transaction,
-  name: WriteName,
+  name: RetryableWriteId,
   inserted: number | readonly number[],
 ): void {
   const [count, listed] = typeof inserted === "number" ? [inserted, []] : [0, inserted];
@@ -91,7 +91,7 @@ export function putInserted(
 }
 
 /** A write to one document. `of` is any version of that document and supplies the _id. */
-export interface Written {
+export interface WriteReceiptInput {
   readonly kind: Exclude<Receipt["kind"], "insert">;
   readonly of: Buffer;
   readonly answer?: Receipt["answer"];
@@ -99,9 +99,13 @@ export interface Written {
 
 /**
  * Writes the receipt of an update, upsert or delete. Returns false if the reply's document did not
- * fit, in which case the caller must store it with putApart().
+ * fit, in which case the caller must store it with putReceiptDocument().
  */
-export function putWritten(tx: Transaction, name: WriteName, written: Written): boolean {
+export function putWriteReceipt(
+  tx: Transaction,
+  name: RetryableWriteId,
+  written: WriteReceiptInput,
+): boolean {
   try {
     put(tx, name, written);
     return true;
@@ -113,11 +117,11 @@ export function putWritten(tx: Transaction, name: WriteName, written: Written): 
   }
 }
 
-interface Told extends Omit<Written, "answer"> {
-  readonly answer?: Written["answer"] | "apart";
+interface ReceiptContents extends Omit<WriteReceiptInput, "answer"> {
+  readonly answer?: WriteReceiptInput["answer"] | "apart";
 }
 
-function put(tx: Transaction, name: WriteName, { kind, of, answer }: Told): void {
+function put(tx: Transaction, name: RetryableWriteId, { kind, of, answer }: ReceiptContents): void {
   // The _id is the first element.
   const first = new ElementCursor(of);
   first.next();
@@ -138,7 +142,11 @@ function put(tx: Transaction, name: WriteName, { kind, of, answer }: Told): void
   if (kind === "delete") tx.useReserve(FURTHER_BYTES + length);
 }
 
-export function putApart(tx: Transaction, name: WriteName, document: Buffer): void {
+export function putReceiptDocument(
+  tx: Transaction,
+  name: RetryableWriteId,
+  document: Buffer,
+): void {
   const row = tx.reserve(apartKeyOf(name), KIND_AT + document.length);
   writeHead(row, tx.now, name.number);
   document.copy(row, KIND_AT);
@@ -153,7 +161,7 @@ function writeHead(row: Buffer, now: number, number: bigint): void {
  * Returns the receipt of a statement, or undefined if it has not been applied. Throws if the
  * session has since run a newer command.
  */
-export function findReceipt(view: ReadView, name: WriteName): Receipt | undefined {
+export function findReceipt(view: ReadView, name: RetryableWriteId): Receipt | undefined {
   const bytes = view.get(keyOf(name));
   if (bytes === undefined) return undefined;
   const row = asBuffer(bytes);
@@ -172,9 +180,9 @@ export function findReceipt(view: ReadView, name: WriteName): Receipt | undefine
  * Finds the inserts already applied among `count` statements starting at `name`. Returns a map from
  * the relative position of each run of inserts to its length.
  */
-export function findInserted(
+export function findInsertReceipts(
   view: ReadView,
-  name: WriteName,
+  name: RetryableWriteId,
   count: number,
 ): ReadonlyMap<number, number> {
   const found = new Map<number, number>();
@@ -195,7 +203,7 @@ export function findInserted(
 
 /** Deletes the receipts of an ended session. Rows beyond PRUNED_MAX are left to expire. */
 export function dropReceipts(tx: Transaction, session: Key): void {
-  const { start, end } = rangeOf(session);
+  const { start, end } = rowRangeOfPrefix(session);
   const keys = Array.from(tx.range(start, end, { limit: PRUNED_MAX }), ([key]) => key);
   for (const key of keys) tx.delete(key);
 }
@@ -207,7 +215,7 @@ export function adoptReceipt(tx: Transaction, key: Key, row: Buffer): void {
 }
 
 export function hasReceipts(view: ReadView): boolean {
-  const { start, end } = rangeOf(receiptKind);
+  const { start, end } = rowRangeOfPrefix(receiptKind);
   const [first] = view.range(start, end, { limit: 1 });
   return first !== undefined;
 }
@@ -218,20 +226,20 @@ export function pruneReceipts(tx: Transaction, from: Key = receiptKind): Key | u
   let count = 0;
   let bytes = 0;
   let next: Key | undefined;
-  for (const [key, value] of tx.range(from, rangeOf(receiptKind).end)) {
+  for (const [key, value] of tx.range(from, rowRangeOfPrefix(receiptKind).end)) {
     if (count === PRUNED_MAX || bytes > PRUNED_BYTES) {
       next = key;
       break;
     }
     count++;
     bytes += value.length;
-    if (asBuffer(value).readUIntLE(0, 6) + RECEIPT_KEPT_MS < tx.now) old.push(key);
+    if (asBuffer(value).readUIntLE(0, 6) + RECEIPT_RETENTION_MS < tx.now) old.push(key);
   }
   for (const key of old) tx.delete(key);
   return next;
 }
 
-function decode(view: ReadView, name: WriteName, row: Buffer): Receipt {
+function decode(view: ReadView, name: RetryableWriteId, row: Buffer): Receipt {
   const kind = receiptKinds[row[KIND_AT] as number];
   assert(kind !== undefined, "A receipt must be of a known kind");
   if (kind === "insert") {
@@ -243,11 +251,13 @@ function decode(view: ReadView, name: WriteName, row: Buffer): Receipt {
   if (state === ANSWER.absent) return { kind, count: 1, id, answer: undefined };
   if (state === ANSWER.none) return { kind, count: 1, id, answer: null };
   // Copy the document, because the row's bytes belong to the store.
-  const answer = Buffer.from(state === ANSWER.here ? row.subarray(end) : apart(view, name));
+  const answer = Buffer.from(
+    state === ANSWER.here ? row.subarray(end) : readReceiptDocument(view, name),
+  );
   return { kind, count: 1, id, answer };
 }
 
-function apart(view: ReadView, name: WriteName): Buffer {
+function readReceiptDocument(view: ReadView, name: RetryableWriteId): Buffer {
   const bytes = view.get(apartKeyOf(name));
   const row = bytes && asBuffer(bytes);
   if (row !== undefined && numberIn(row) === name.number) return row.subarray(KIND_AT);
@@ -265,10 +275,10 @@ function numberIn(row: Buffer): bigint {
 const FIRST_BYTES = receiptKind.length + SESSION_BYTES;
 const FURTHER_BYTES = FIRST_BYTES + 4;
 
-function keyOf({ session, statement }: WriteName): Key {
+function keyOf({ session, statement }: RetryableWriteId): Key {
   return statement === 0 ? session : joinKey(session, keyU32(statement));
 }
 
-function apartKeyOf(name: WriteName): Key {
+function apartKeyOf(name: RetryableWriteId): Key {
   return `${keyOf(name)}\0`;
 }

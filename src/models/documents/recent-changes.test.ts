@@ -1,34 +1,44 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encoded } from "../../../test/support/documents-fixture.ts";
-import { scopeOf } from "./change-scope.ts";
-import { RECENT_MAX, RecentChanges, RING_BYTES, UnwatchedWrites } from "./recent-changes.ts";
+import { encodeWatchedScope } from "./change-scope.ts";
+import {
+  RECENT_CHANGES_MAX,
+  RecentChanges,
+  RING_BYTES,
+  UnwatchedWrites,
+} from "./recent-changes.ts";
 
 const place = { namespace: "n", bucket: "b" };
 
 for (const size of [0, 1000, RING_BYTES / 7]) {
   test(`RecentChanges retains every change newer than the last lost change (${size} bytes each)`, () => {
     const recent = new RecentChanges();
-    const count = size > 1000 ? 30 : 2 * RECENT_MAX + 3;
+    const count = size > 1000 ? 30 : 2 * RECENT_CHANGES_MAX + 3;
     const documentAt = (_id: number) => encoded({ _id, text: `${_id % 10}`.repeat(size) });
     for (let time = 0; time < count; time++) {
       const writes = new UnwatchedWrites();
       writes.add({ kind: "insert", before: undefined, after: documentAt(time) });
       recent.addWrites(place, writes, time);
     }
-    const first = recent.lostAt(scopeOf("n")) + 1;
-    const changes = [...recent.from(scopeOf("n", "b"), 0)];
+    const first = recent.lostAt(encodeWatchedScope("n")) + 1;
+    const changes = [...recent.from(encodeWatchedScope("n", "b"), 0)];
     assert.ok(first > 0 && changes.length > 4);
     assert.equal(changes.length, count - first);
     assert.ok(changes.every(({ after }, at) => after?.equals(documentAt(first + at))));
-    assert.equal(recent.lostAt(scopeOf("n", "c")), -1);
+    assert.equal(recent.lostAt(encodeWatchedScope("n", "c")), -1);
   });
 }
 
 test("a lost change of a whole namespace is lost for each of its buckets", () => {
   const recent = new RecentChanges();
-  recent.lose(scopeOf("n", ""), 5);
-  const scopes = [scopeOf(), scopeOf("n"), scopeOf("n", "b"), scopeOf("nn", "b")];
+  recent.lose(encodeWatchedScope("n", ""), 5);
+  const scopes = [
+    encodeWatchedScope(),
+    encodeWatchedScope("n"),
+    encodeWatchedScope("n", "b"),
+    encodeWatchedScope("nn", "b"),
+  ];
   assert.deepEqual(
     scopes.map((scope) => recent.lostAt(scope)),
     [5, 5, 5, -1],

@@ -13,13 +13,13 @@ import type { BsonValue } from "../../bson/types.ts";
 import { describeDifference } from "../../mql/update/describe-difference.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { WrittenDocument } from "./bucket-writer.ts";
-import { concerns, scopeOf } from "./change-scope.ts";
+import { isScopeAffected, encodeWatchedScope } from "./change-scope.ts";
 import type { WatchedScope } from "./change-scope.ts";
-import type { ChangedPlace, StoredChange } from "./changes.ts";
+import type { ChangedBucket, StoredChange } from "./changes.ts";
 
 export const RING_BYTES = 4 * 1024 * 1024;
 /** The maximum number of changes in memory. A new watch stores them in one short operation. */
-export const RECENT_MAX = 5_000;
+export const RECENT_CHANGES_MAX = 5_000;
 /**
  * The maximum number of buckets with their own time of loss. Beyond this, a single time covers all
  * buckets.
@@ -35,7 +35,7 @@ export class UnwatchedWrites {
   bytes = 0;
 
   get fits(): boolean {
-    return this.bytes <= RING_BYTES / 2 && this.count <= RECENT_MAX;
+    return this.bytes <= RING_BYTES / 2 && this.count <= RECENT_CHANGES_MAX;
   }
 
   add(written: WrittenDocument): void {
@@ -47,7 +47,7 @@ export class UnwatchedWrites {
 }
 
 interface Entry {
-  readonly place: ChangedPlace;
+  readonly place: ChangedBucket;
   readonly time: number;
   count: number;
   /** The offset in the ring. It grows without wrapping, so it is used modulo RING_BYTES. */
@@ -76,8 +76,8 @@ export class RecentChanges {
     this.#allLostAt = time;
   }
 
-  addWrites(place: ChangedPlace, writes: UnwatchedWrites, time: number): void {
-    if (!writes.fits) return this.lose(scopeOf(place.namespace, place.bucket), time);
+  addWrites(place: ChangedBucket, writes: UnwatchedWrites, time: number): void {
+    if (!writes.fits) return this.lose(encodeWatchedScope(place.namespace, place.bucket), time);
     const ring = (this.#ring ??= Buffer.allocUnsafeSlow(RING_BYTES));
     const left = RING_BYTES - (this.#end % RING_BYTES);
     const start = writes.bytes > left ? this.#end + left : this.#end;
@@ -86,7 +86,7 @@ export class RecentChanges {
     if (joined !== undefined) joined.count += writes.count;
     else this.#entries.push({ place, time, count: writes.count, start, other: undefined });
     this.#isLastAtEnd = true;
-    this.#makeRoom(writes.count);
+    this.#evictOldest(writes.count);
     let at = start % RING_BYTES;
     for (const { kind, before, after } of writes.written) {
       ring[at] = kinds.indexOf(kind);
@@ -105,14 +105,14 @@ export class RecentChanges {
     const start = this.#end;
     this.#end += bytes;
     this.#entries.push({ place: change, time, count: 1, start, other: change });
-    this.#makeRoom(1);
+    this.#evictOldest(1);
   }
 
   /** Marks the changes in `changed` as lost up to `time`. Affected feeds must start later. */
   lose(changed: WatchedScope, time: number): void {
     if (time > (this.#lost.get(changed) ?? this.#allLostAt)) this.#lost.set(changed, time);
     if (this.#lost.size <= LOST_MAX) return;
-    this.loseAll(this.lostAt(scopeOf()));
+    this.loseAll(this.lostAt(encodeWatchedScope()));
     this.#lost.clear();
   }
 
@@ -124,7 +124,7 @@ export class RecentChanges {
   lostAt(scope: WatchedScope): number {
     let newest = this.#allLostAt;
     for (const [changed, time] of this.#lost) {
-      if (time > newest && concerns(scope, changed)) newest = time;
+      if (time > newest && isScopeAffected(scope, changed)) newest = time;
     }
     return newest;
   }
@@ -157,7 +157,9 @@ export class RecentChanges {
   #within(scope: WatchedScope): readonly Entry[] {
     return this.#entries
       .slice(this.#first)
-      .filter(({ place }) => concerns(scope, scopeOf(place.namespace, place.bucket)));
+      .filter(({ place }) =>
+        isScopeAffected(scope, encodeWatchedScope(place.namespace, place.bucket)),
+      );
   }
 
   /**
@@ -165,7 +167,7 @@ export class RecentChanges {
    * per operation would cost more in garbage collection than copying the documents does, and
    * changes of the same millisecond are lost together anyway.
    */
-  #joinable({ namespace, bucket, uuid }: ChangedPlace, time: number): Entry | undefined {
+  #joinable({ namespace, bucket, uuid }: ChangedBucket, time: number): Entry | undefined {
     const last = this.#entries.length > this.#first ? this.#entries.at(-1) : undefined;
     if (last?.time !== time || last.other !== undefined || !this.#isLastAtEnd) return undefined;
     const { place } = last;
@@ -173,15 +175,15 @@ export class RecentChanges {
     return isSame ? last : undefined;
   }
 
-  #makeRoom(added: number): void {
+  #evictOldest(added: number): void {
     const entries = this.#entries;
     this.#count += added;
     for (let old = entries[this.#first]; old !== undefined; old = entries[++this.#first]) {
-      if (this.#count <= RECENT_MAX && old.start >= this.#end - RING_BYTES) break;
+      if (this.#count <= RECENT_CHANGES_MAX && old.start >= this.#end - RING_BYTES) break;
       this.#count -= old.count;
-      this.lose(scopeOf(old.place.namespace, old.place.bucket), old.time);
+      this.lose(encodeWatchedScope(old.place.namespace, old.place.bucket), old.time);
     }
-    if (this.#first < RECENT_MAX / 8) return;
+    if (this.#first < RECENT_CHANGES_MAX / 8) return;
     entries.splice(0, this.#first);
     this.#first = 0;
   }

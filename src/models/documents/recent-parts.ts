@@ -2,7 +2,7 @@
 import { decodeChange, encodeChange } from "./changes.ts";
 import type { StoredChange } from "./changes.ts";
 
-export interface RecentPart {
+export interface ChangeHandover {
   /** The encoded changes, oldest first. */
   readonly rows: readonly Buffer[];
   /** The time of the newest change that is missing, or -1. */
@@ -11,12 +11,16 @@ export interface RecentPart {
 
 const removals: ReadonlySet<string> = new Set(["drop", "rename", "dropDatabase"]);
 
-export function happenedAt(change: StoredChange): number {
+export function commitTimeOf(change: StoredChange): number {
   return change.happenedAt ?? 0;
 }
 
 /** Encodes the newest changes that fit in `bytesMax` and marks older changes as lost. */
-export function encodePart(all: StoredChange[], lostAt: number, bytesMax: number): RecentPart {
+export function encodeChangeHandover(
+  all: StoredChange[],
+  lostAt: number,
+  bytesMax: number,
+): ChangeHandover {
   const rows: Buffer[] = [];
   let bytes = 0;
   const missing = all.findLast((change) => {
@@ -28,7 +32,7 @@ export function encodePart(all: StoredChange[], lostAt: number, bytesMax: number
 }
 
 /** Decodes the changes from all shards and returns them oldest first. */
-export function decodeParts(parts: readonly RecentPart[]): StoredChange[] {
+export function decodeChangeHandovers(parts: readonly ChangeHandover[]): StoredChange[] {
   const all = parts.flatMap(({ rows }) => rows.map((row) => decodeChange(0, row)));
   all.sort((a, b) => a.time - b.time);
   return all.map((change) => ({ ...change, happenedAt: change.time }));
@@ -38,14 +42,14 @@ export function decodeParts(parts: readonly RecentPart[]): StoredChange[] {
  * Merges local and remote changes by time. Within one millisecond, remote document writes come
  * after the creation of a bucket and before its removal.
  */
-export function* merged(
+export function* mergeChangesByTime(
   own: Iterable<StoredChange>,
   others: readonly StoredChange[],
 ): Iterable<StoredChange> {
   let at = 0;
   for (const change of own) {
-    const end = happenedAt(change) + (removals.has(change.kind) ? 1 : 0);
-    for (let next = others[at]; next && happenedAt(next) < end; next = others[++at]) yield next;
+    const end = commitTimeOf(change) + (removals.has(change.kind) ? 1 : 0);
+    for (let next = others[at]; next && commitTimeOf(next) < end; next = others[++at]) yield next;
     yield change;
   }
   yield* others.slice(at);

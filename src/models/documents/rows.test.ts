@@ -4,14 +4,14 @@ import { keyBytesMax } from "../../store/base-tree.ts";
 import {
   bucketKey,
   changeKey,
-  entriesHead,
+  indexEntryPrefix,
   entryValue,
   FIELDS_BYTES_MAX,
   ID_KEY_BYTES_MAX,
-  idKeyAt,
+  idKeyOffset,
   readBucketKey,
   readChangeKey,
-  shortKey,
+  shortenKey,
 } from "./rows.ts";
 
 test("row keys decode to their components", () => {
@@ -21,17 +21,17 @@ test("row keys decode to their components", () => {
 
 test("the id key of an entry is found whatever its length", () => {
   for (const idKey of ["a", "x".repeat(13), "y".repeat(ID_KEY_BYTES_MAX)]) {
-    const row = `${entriesHead(5)}fields${idKey}`;
-    assert.equal(row.slice(idKeyAt(row, entryValue(idKey))), idKey);
+    const row = `${indexEntryPrefix(5)}fields${idKey}`;
+    assert.equal(row.slice(idKeyOffset(row, entryValue(idKey))), idKey);
   }
 });
 
-test("shortKey() preserves the prefix and keeps distinct keys distinct", () => {
+test("shortenKey() preserves the prefix and keeps distinct keys distinct", () => {
   const long = "a".repeat(2_000);
-  const keys = [long, `${long}b`].map((key) => shortKey(key, FIELDS_BYTES_MAX));
+  const keys = [long, `${long}b`].map((key) => shortenKey(key, FIELDS_BYTES_MAX));
   assert.notEqual(keys[0], keys[1]);
   for (const key of keys) assert.equal(key.length, FIELDS_BYTES_MAX);
   assert.equal(keys[0]?.slice(0, 900), long.slice(0, 900));
-  assert.equal(shortKey("short", FIELDS_BYTES_MAX), "short");
-  assert.ok(entriesHead(1).length + FIELDS_BYTES_MAX + ID_KEY_BYTES_MAX <= keyBytesMax);
+  assert.equal(shortenKey("short", FIELDS_BYTES_MAX), "short");
+  assert.ok(indexEntryPrefix(1).length + FIELDS_BYTES_MAX + ID_KEY_BYTES_MAX <= keyBytesMax);
 });

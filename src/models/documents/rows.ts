@@ -28,7 +28,7 @@
  * Integers are big-endian in keys and little-endian in values; names are UTF-8. Buckets and indexes
  * take their ids from one counter, and an id is never reused. An id key is the orderedKey() of the
  * _id. Each field of an entry is encoded with orderedKey(), and inverted if it is descending (see
- * bson/ordered-key.ts). Keys that are too long are truncated and end in a hash (shortKey()).
+ * bson/ordered-key.ts). Keys that are too long are truncated and end in a hash (shortenKey()).
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -52,10 +52,10 @@ export const nextIdKey: Key = `D${keyU8(0)}`;
 const bucketKind: Key = `D${keyU8(1)}`;
 const documentKind: Key = `D${keyU8(2)}`;
 const entryKind: Key = `D${keyU8(3)}`;
-const figuresKind: Key = `D${keyU8(4)}`;
+const totalsKind: Key = `D${keyU8(4)}`;
 const changeKind: Key = `D${keyU8(5)}`;
 export const nextChangeKey: Key = `D${keyU8(6)}`;
-export const watchedKey: Key = `D${keyU8(7)}`;
+export const watchedScopesKey: Key = `D${keyU8(7)}`;
 const buildKind: Key = `D${keyU8(8)}`;
 const vectorKind: Key = `D${keyU8(9)}`;
 export const bindingKind: Key = `D${keyU8(10)}`;
@@ -67,19 +67,19 @@ const batchKind: Key = `D${keyU8(15)}`;
 const collectedKind: Key = `D${keyU8(16)}`;
 
 /** The length of the row prefix ("D", kind and id) before an id key or an entry's fields. */
-export const HEAD_BYTES = 6;
+export const ROW_PREFIX_BYTES = 6;
 const HASH_BYTES = 32;
 /** The maximum lengths of an id key and of an entry's fields. Longer keys are truncated. */
 export const ID_KEY_BYTES_MAX = 900;
 export const FIELDS_BYTES_MAX = 990;
 /** The number of bytes that a truncated key keeps before its hash. */
-export const ID_BEGIN_BYTES = ID_KEY_BYTES_MAX - HASH_BYTES;
-export const FIELDS_BEGIN_BYTES = FIELDS_BYTES_MAX - HASH_BYTES;
+export const TRUNCATED_ID_BYTES = ID_KEY_BYTES_MAX - HASH_BYTES;
+export const TRUNCATED_FIELDS_BYTES = FIELDS_BYTES_MAX - HASH_BYTES;
 /** The length of the id key of an ObjectId. */
 const USUAL_ID_BYTES = 13;
 
 assert(
-  HEAD_BYTES + ID_KEY_BYTES_MAX + FIELDS_BYTES_MAX <= keyBytesMax,
+  ROW_PREFIX_BYTES + ID_KEY_BYTES_MAX + FIELDS_BYTES_MAX <= keyBytesMax,
   "Entries of indexes must fit into keys",
 );
 
@@ -90,7 +90,7 @@ export interface RowRange {
 }
 
 /** Limits a key to `bytesMax`. A longer key is truncated and ends in a hash of the whole key. */
-export function shortKey(key: Key, bytesMax: number): Key {
+export function shortenKey(key: Key, bytesMax: number): Key {
   return key.length <= bytesMax ? key : key.slice(0, bytesMax - HASH_BYTES) + sha256(key);
 }
 
@@ -103,8 +103,10 @@ const NAMES_MAX = 1_000;
 const nameKey = memoize(NAMES_MAX, (name) => keyFromBytes(Buffer.from(name, "utf8")));
 
 /** Returns the row range of the bucket definitions in one namespace or in all namespaces. */
-export function bucketsOf(namespaceId?: number): RowRange {
-  return rangeOf(namespaceId === undefined ? bucketKind : bucketKind + keyU32(namespaceId));
+export function bucketDefinitionRange(namespaceId?: number): RowRange {
+  return rowRangeOfPrefix(
+    namespaceId === undefined ? bucketKind : bucketKind + keyU32(namespaceId),
+  );
 }
 
 export function readBucketKey(row: Key): { readonly namespaceId: number; readonly name: string } {
@@ -113,31 +115,31 @@ export function readBucketKey(row: Key): { readonly namespaceId: number; readonl
 }
 
 /** Returns the row key prefix of a bucket's documents. */
-export function documentsHead(bucketId: number): Key {
+export function documentRowPrefix(bucketId: number): Key {
   return documentKind + keyU32(bucketId);
 }
 
 /** Returns the row key prefix of an index's entries. */
-export function entriesHead(indexId: number): Key {
+export function indexEntryPrefix(indexId: number): Key {
   return entryKind + keyU32(indexId);
 }
 
 /** Returns the row key prefix of a vector index. */
-export function vectorsHead(indexId: number): Key {
+export function vectorRowPrefix(indexId: number): Key {
   return vectorKind + keyU32(indexId);
 }
 
 /** Returns the prefix of the rows that list a capped bucket's documents in insertion order. */
-export function orderHead(bucketId: number): Key {
+export function cappedOrderPrefix(bucketId: number): Key {
   return orderKind + keyU32(bucketId);
 }
 
-export function positionsHead(bucketId: number): Key {
+export function cappedPositionPrefix(bucketId: number): Key {
   return positionKind + keyU32(bucketId);
 }
 
 /** Returns the range of all rows with the prefix `start`. */
-export function rangeOf(start: Key): RowRange {
+export function rowRangeOfPrefix(start: Key): RowRange {
   return { start, end: keyAfterPrefix(start) as Key };
 }
 
@@ -152,21 +154,21 @@ export function entryValue(idKey: Pick<Key, "length">): Buffer {
 }
 
 /** Returns the offset of the id key in the row key of an index entry. */
-export function idKeyAt(row: Key, value: Uint8Array): number {
+export function idKeyOffset(row: Key, value: Uint8Array): number {
   if (value.length === 0) return row.length - USUAL_ID_BYTES;
   return row.length - ((value[0] as number) | ((value[1] as number) << 8));
 }
 
-export function figuresKey(bucketId: number): Key {
-  return figuresKind + keyU32(bucketId);
+export function bucketTotalsKey(bucketId: number): Key {
+  return totalsKind + keyU32(bucketId);
 }
 
 /** Returns the bucket id of a totals row, or undefined for any other kind of row. */
-export function bucketOfFigures(row: Key): number | undefined {
-  return row.startsWith(figuresKind) ? readKeyU32(row, figuresKind.length) : undefined;
+export function bucketIdOfTotalsKey(row: Key): number | undefined {
+  return row.startsWith(totalsKind) ? readKeyU32(row, totalsKind.length) : undefined;
 }
 
-export function collectedKey(shard: number): Key {
+export function collectedChangesKey(shard: number): Key {
   return collectedKind + keyU8(shard);
 }
 
@@ -179,20 +181,20 @@ export function readChangeKey(row: Key): number {
 }
 
 /** The row range of all stored changes. */
-export const changes: RowRange = rangeOf(changeKind);
+export const changeLogRange: RowRange = rowRangeOfPrefix(changeKind);
 
 /** The prefix of a build's position while it checks for duplicates. No id key starts with it. */
-export const CHECKING: Key = "\xff";
+export const UNIQUE_CHECK_MARKER: Key = "\xff";
 
-export function buildKey(indexId: number): Key {
+export function indexBuildKey(indexId: number): Key {
   return buildKind + keyU32(indexId);
 }
 
 /** Returns the prefix of the rows that mark entries removed during an index build. */
-export function removedHead(indexId: number): Key {
+export function removedEntryPrefix(indexId: number): Key {
   return removedKind + keyU32(indexId);
 }
 
-export function batchKey(indexId: number): Key {
+export function indexBatchKey(indexId: number): Key {
   return batchKind + keyU32(indexId);
 }

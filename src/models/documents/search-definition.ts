@@ -6,7 +6,7 @@ import type { CoordinateRange } from "../../mql/filter/geo/plane-cells.ts";
 import type { GeoIndex, SearchIndexes } from "../../mql/filter/search-indexes.ts";
 import { TextIndex } from "../../mql/filter/text/text-index.ts";
 import type { Index } from "./bucket.ts";
-import { givenWeights, isTextKey } from "./text-definition.ts";
+import { textWeightsOf, isTextKey } from "./text-definition.ts";
 
 /**
  * Returns the text and geo indexes that queries may use, excluding hidden indexes and new indexes
@@ -22,7 +22,7 @@ export function searchIndexesOf(indexes: readonly Index[]): SearchIndexes {
 
 export function textIndexOf({ key, others }: Index): TextIndex {
   const paths = [...key.keys()];
-  const weights = Array.from(givenWeights(others), ([path, weight]) => {
+  const weights = Array.from(textWeightsOf(others), ([path, weight]) => {
     return [path, Number(weight)] as const;
   });
   return new TextIndex({

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf, plain } from "../../../test/support/documents-fixture.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
-import { checkTextIndex, storedDefinition } from "./text-definition.ts";
+import { checkTextIndex, normalizeIndexDefinition } from "./text-definition.ts";
 
-test("storedDefinition() moves the fields of a text index into its weights", () => {
+test("normalizeIndexDefinition() moves the fields of a text index into its weights", () => {
   const others = documentOf({ weights: { title: 10, more: 2.5 }, default_language: "none" });
-  const { key, others: options } = storedDefinition({
+  const { key, others: options } = normalizeIndexDefinition({
     key: documentOf({ a: 1, title: "text", body: "text" }),
     others,
   });
@@ -17,7 +17,7 @@ test("storedDefinition() moves the fields of a text index into its weights", () 
     language_override: "language",
     textIndexVersion: 3,
   });
-  assert.deepEqual(storedDefinition({ key, others: options }), { key, others: options });
+  assert.deepEqual(normalizeIndexDefinition({ key, others: options }), { key, others: options });
 });
 
 const refused: readonly (readonly [key: object, options: object, code: number])[] = [

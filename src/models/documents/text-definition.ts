@@ -22,10 +22,10 @@ export function isTextKey(key: BsonDocument): boolean {
 }
 
 /** Normalizes a text or 2dsphere index definition for storage. Other definitions are unchanged. */
-export function storedDefinition({ key, others }: Definition): Definition {
+export function normalizeIndexDefinition({ key, others }: Definition): Definition {
   if (!isTextKey(key)) return { key, others: withGeoVersion(key, others) };
   const stored = new Map<string, BsonValue>();
-  const weights = new Map(givenWeights(others));
+  const weights = new Map(textWeightsOf(others));
   for (const [path, kind] of key) {
     if (kind !== "text") stored.set(path, kind);
     else {
@@ -54,7 +54,7 @@ function withGeoVersion(
 }
 
 /** Returns the `weights` option as a map from paths to integers. */
-export function givenWeights(others: BsonDocument | undefined): BsonDocument {
+export function textWeightsOf(others: BsonDocument | undefined): BsonDocument {
   const weights = others?.get("weights");
   if (typeof weights === "string") return new Map([[weights, 1]]);
   if (!isDocument(weights)) return new Map();
@@ -87,7 +87,7 @@ export function checkTextIndex({ key, others }: Definition): void {
     throw mqlError("TypeMismatch", text);
   }
   checkWeights(others?.get("weights"), key.has("_fts"));
-  const options = storedDefinition({ key, others }).others as BsonDocument;
+  const options = normalizeIndexDefinition({ key, others }).others as BsonDocument;
   if (!isLanguage(String(options.get("default_language")))) {
     throw refuse("default_language is not valid");
   }

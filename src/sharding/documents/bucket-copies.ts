@@ -14,7 +14,12 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import { movedBucket } from "../../models/documents/placement-rules.ts";
 import { shardOfDocument } from "../../models/documents/placement.ts";
 import type { MovePhase } from "../../models/documents/placement.ts";
-import { documentsHead, HEAD_BYTES, rangeOf, receiptKind } from "../../models/documents/rows.ts";
+import {
+  documentRowPrefix,
+  ROW_PREFIX_BYTES,
+  rowRangeOfPrefix,
+  receiptKind,
+} from "../../models/documents/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { RowMover } from "../moves/row-mover.ts";
 import type { IncomingCopy } from "../moves/row-mover.ts";
@@ -116,7 +121,7 @@ export class BucketCopier {
     const documents: CopiedDocument[] = [];
     for (const [key, value] of rows) {
       const row = value && asBuffer(value);
-      if (!key.startsWith(receiptKind)) documents.push([key.slice(HEAD_BYTES), row]);
+      if (!key.startsWith(receiptKind)) documents.push([key.slice(ROW_PREFIX_BYTES), row]);
       else if (row !== undefined) this.#host.parts.receipts.adopt(tx, key, row);
     }
     this.#writerOf(what).write(tx, source, documents);
@@ -129,10 +134,10 @@ export class BucketCopier {
 }
 
 function rowsFor(bucket: Bucket, target: number): MovingRows {
-  const head = documentsHead(bucket.id);
+  const head = documentRowPrefix(bucket.id);
   const layout = must(bucket.placement?.move);
   return {
-    ranges: [head, receiptKind].map((start) => [start, rangeOf(start).end]),
+    ranges: [head, receiptKind].map((start) => [start, rowRangeOfPrefix(start).end]),
     pieceRows: PIECE_ROWS,
     has: (key) => key.startsWith(head) || key.startsWith(receiptKind),
     accepts: (key, row) => {

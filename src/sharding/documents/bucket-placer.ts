@@ -10,7 +10,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { checkLayout } from "../../models/documents/placement-rules.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import type { Layout } from "../../models/documents/placement.ts";
+import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
 import { cancelBucketMoves, moveBucket } from "./move-bucket.ts";
@@ -31,7 +31,7 @@ type BucketName = Pick<Bucket, "namespaceId" | "name">;
  * Chooses the target layout when a queued move starts. Returns undefined if the bucket need not
  * move.
  */
-type ChooseLayout = (now: Layout) => Layout | undefined;
+type ChooseLayout = (now: BucketShardLayout) => BucketShardLayout | undefined;
 
 export class BucketPlacer {
   /** The reason why the last move failed, if it did. */
@@ -96,7 +96,7 @@ export class BucketPlacer {
     return owners.length === 0 ? [META_SHARD] : owners;
   }
 
-  #request(name: BucketName, choose: () => Layout): Promise<void> {
+  #request(name: BucketName, choose: () => BucketShardLayout): Promise<void> {
     const bucket = this.#find(name);
     const layout = choose();
     if (bucket === undefined) throw new CronosError("NOT_FOUND", `No bucket '${name.name}'`);
@@ -165,7 +165,8 @@ export class BucketPlacer {
   }
 }
 
-function isSameLayout(a: Layout, b: Layout): boolean {
-  const textOf = ({ shards, key }: Layout) => JSON.stringify([shards, [...(key?.keys() ?? [])]]);
+function isSameLayout(a: BucketShardLayout, b: BucketShardLayout): boolean {
+  const textOf = ({ shards, key }: BucketShardLayout) =>
+    JSON.stringify([shards, [...(key?.keys() ?? [])]]);
   return textOf(a) === textOf(b);
 }

@@ -15,10 +15,10 @@ import { connectionClosedError } from "../../engine/sessions/call-context.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import {
-  bucketAway,
-  isBucketAway,
-  isHeld,
-  isOnlyOn,
+  bucketMovedError,
+  isBucketMovedError,
+  isBlockedByMove,
+  isOnlyOnShard,
   placementOf,
 } from "../../models/documents/placement.ts";
 import { sleep } from "../../ports/sleep.ts";
@@ -85,25 +85,26 @@ export class BucketRoutes {
 
   /**
    * Looks up the bucket. Returns undefined if it does not exist or only the meta shard knows it.
-   * Throws bucketAway() if the call cannot be routed now.
+   * Throws bucketMovedError() if the call cannot be routed now.
    */
   find(context: CallContext, name: string): BucketTarget | undefined {
-    if (!this.host.catalog.isCurrent) throw bucketAway(name);
+    if (!this.host.catalog.isCurrent) throw bucketMovedError(name);
     const bucket = currentBucket(this.host, context, name);
-    if (bucket !== undefined && isHeld(bucket)) throw bucketAway(name);
-    if (context.isAtomic && !isOnlyOn(bucket ?? {}, this.host.links.own)) throw bucketAway(name);
+    if (bucket !== undefined && isBlockedByMove(bucket)) throw bucketMovedError(name);
+    if (context.isAtomic && !isOnlyOnShard(bucket ?? {}, this.host.links.own))
+      throw bucketMovedError(name);
     if (bucket && context.transaction !== undefined) this.host.traffic.transacted(bucket.id);
     return bucket && { context, namespace: context.namespaceName, bucket };
   }
 
-  /** Repeats an attempt while it throws bucketAway(). */
+  /** Repeats an attempt while it throws bucketMovedError(). */
   retrying<T>(context: CallContext, name: string, attempt: () => MaybePromise<T>): MaybePromise<T> {
     if (context.isAtomic) return attempt();
     const { transaction } = context;
     const unsynced = this.host.batches.unsynced(context);
     if (unsynced !== undefined) return unsynced.then(() => this.retrying(context, name, attempt));
     const again = (error: unknown): Promise<T> => {
-      if (!isBucketAway(error)) throw error;
+      if (!isBucketMovedError(error)) throw error;
       return transaction ? this.#conflict(context, name) : this.#repeat(context, attempt);
     };
     try {
@@ -118,7 +119,7 @@ export class BucketRoutes {
     context: CallContext,
     call: BucketPartCall<Name>,
   ): Promise<DocumentResultOf<Name>> {
-    if (context.transaction !== undefined) throw bucketAway(call.request.bucket);
+    if (context.transaction !== undefined) throw bucketMovedError(call.request.bucket);
     return this.#server.call(META_SHARD, { ...call, namespace: context.namespaceName }, context);
   }
 
@@ -134,7 +135,7 @@ export class BucketRoutes {
     const { links, held, traffic } = this.host;
     const { context, bucket } = target;
     const isDirect =
-      context.transaction === undefined ? held.isEmpty : isOnlyOn(bucket, META_SHARD);
+      context.transaction === undefined ? held.isEmpty : isOnlyOnShard(bucket, META_SHARD);
     if (shard !== links.own || !isDirect || call.mode) return this.send(target, shard, call);
     if (this.host.batches.of(context)?.links.size) return this.send(target, shard, call);
     if (whenChangesVisible(this.host, context, bucket.name) !== undefined) context.seeNewest();
@@ -143,7 +144,7 @@ export class BucketRoutes {
     return runOnBucketPart(this.host, part, call) as MaybePromise<DocumentResultOf<Name>>;
   }
 
-  /** Runs a call on one part. Rejects with bucketAway() if the target is out of date. */
+  /** Runs a call on one part. Rejects with bucketMovedError() if the target is out of date. */
   async send<Name extends DocumentCallName>(
     target: BucketTarget,
     shard: number,
@@ -175,7 +176,7 @@ export class BucketRoutes {
         return await this.#server.call(shard, call, context);
       } catch (error) {
         const isLostRead = isOutcomeUnknown(error) && !isWriteCall(name) && mode === undefined;
-        const isBehind = isBucketAway(error) && this.#isCurrent(bucket);
+        const isBehind = isBucketMovedError(error) && this.#isCurrent(bucket);
         if (!(isLostRead || isBehind) || this.#hasTimedOut(since)) throw error;
       }
     }
@@ -217,7 +218,7 @@ export class BucketRoutes {
     const own = must(context.transaction);
     const address = branches.addressOf(context);
     // The transaction has no coordinator, because it began when all buckets were on the meta shard.
-    if (address === undefined) throw bucketAway(call.request.bucket);
+    if (address === undefined) throw bucketMovedError(call.request.bucket);
     const isWrite = isWriteCall(call.name) && call.mode !== "trial" && call.mode !== "receipt";
     try {
       await branches.service.call(address.process, "enlist", address, shard, isWrite);
@@ -247,7 +248,7 @@ export class BucketRoutes {
       try {
         return await attempt();
       } catch (error) {
-        if (!isBucketAway(error) || this.#hasTimedOut(since)) throw error;
+        if (!isBucketMovedError(error) || this.#hasTimedOut(since)) throw error;
       }
     }
   }
@@ -258,7 +259,11 @@ export class BucketRoutes {
     context.transaction?.end(error);
     for (let ms = 0; ms < CONFLICT_MS_MAX; ms += RETRY_MS) {
       await sleep(this.host.clock, RETRY_MS);
-      if (this.host.links.isClosed || !isHeld(currentBucket(this.host, outside, name) ?? {})) break;
+      if (
+        this.host.links.isClosed ||
+        !isBlockedByMove(currentBucket(this.host, outside, name) ?? {})
+      )
+        break;
     }
     throw error;
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encoded } from "../../../test/support/documents-fixture.ts";
 import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
-import { hashedKey, shardOfDocument } from "../../models/documents/placement.ts";
+import { hashedKeyPattern, shardOfDocument } from "../../models/documents/placement.ts";
 
 test("a definition applies on all shards when it is acknowledged", async (t) => {
   const db = await BucketShards.divided(t, 30);
@@ -37,7 +37,7 @@ test("a TTL index deletes on all shards", async (t) => {
 test("indexing the first array on shard 0 does not change the definition on other shards", async (t) => {
   const db = await BucketShards.divided(t, 0);
   await db.run({ createIndexes: "b", indexes: [{ key: { k: 1 }, name: "k" }] });
-  const layout = { shards: [0, 1, 2], key: hashedKey(["_id"]) };
+  const layout = { shards: [0, 1, 2], key: hashedKeyPattern(["_id"]) };
   const own = numbered(30).find((each) => shardOfDocument(layout, encoded(each)) === 0);
   const { shard } = db.all.engine(1).shardParts;
   const { written } = shard;

@@ -12,14 +12,19 @@ import { readField } from "../../bson/read.ts";
 import { RESTART_MS_MAX, shardDownError } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { decodeBucket, withShapeOf } from "../../models/documents/bucket.ts";
+import { decodeBucket, mergeIndexFlags } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { dropEntries, dropUnused } from "../../models/documents/catalog.ts";
+import { dropIndexEntries, dropUnusedRows } from "../../models/documents/catalog.ts";
 import { watchedScopes } from "../../models/documents/change-log.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
-import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
+import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import { isSameDefinition } from "../../models/documents/query-views.ts";
-import { bucketKey, bucketsOf, readBucketKey, watchedKey } from "../../models/documents/rows.ts";
+import {
+  bucketKey,
+  bucketDefinitionRange,
+  readBucketKey,
+  watchedScopesKey,
+} from "../../models/documents/rows.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -47,7 +52,7 @@ interface Calls {
   resend(): void;
 }
 
-const definitions = bucketsOf();
+const definitions = bucketDefinitionRange();
 
 export class CatalogCopy {
   /**
@@ -126,7 +131,7 @@ export class CatalogCopy {
   copying(operation: Operation): (() => Promise<void>) | undefined {
     let rows: Rows | undefined;
     const note = (key: Key): void => {
-      if (key === watchedKey) rows ??= new Map();
+      if (key === watchedScopesKey) rows ??= new Map();
       if (!key.startsWith(definitions.start)) return;
       const old = this.#host.shard.tip.get(key);
       const row = operation.get(key);
@@ -206,9 +211,9 @@ export class CatalogCopy {
     for (const bucket of after) {
       const own = placementOf(bucket).shards.includes(links.own) ? byId.get(bucket.id) : undefined;
       catalog.save(tx, own === undefined ? bucket : withLocalState(bucket, own));
-      for (const { id, state } of bucket.indexes) if (state === "failed") dropEntries(tx, id);
+      for (const { id, state } of bucket.indexes) if (state === "failed") dropIndexEntries(tx, id);
     }
-    dropUnused(tx, before, after);
+    dropUnusedRows(tx, before, after);
     parts.changes.follow(tx, this.#scopes);
     tx.useReserve();
     tx.onApplied(() => {
@@ -226,7 +231,7 @@ export class CatalogCopy {
 }
 
 export function isRemoteBucket(bucket: Bucket): boolean {
-  return !isOnlyOn(bucket, META_SHARD) || bucket.placement?.move !== undefined;
+  return !isOnlyOnShard(bucket, META_SHARD) || bucket.placement?.move !== undefined;
 }
 
 function isPlaced(row: Uint8Array | undefined): boolean {
@@ -244,5 +249,5 @@ function withLocalState(bucket: Bucket, own: Bucket): Bucket {
     const { state, error, isRebuilding = false, hasStaleEntries = false } = known;
     return { ...index, state, error, isRebuilding, hasStaleEntries };
   });
-  return withShapeOf({ ...bucket, indexes }, own);
+  return mergeIndexFlags({ ...bucket, indexes }, own);
 }

@@ -10,8 +10,12 @@ import { keyFromBytes, keyToBytes, keyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { decodeChange, nextNumber, timeOf } from "../../models/documents/changes.ts";
-import { changeKey, collectedKey, readChangeKey } from "../../models/documents/rows.ts";
+import {
+  decodeChange,
+  nextChangeNumber,
+  storedChangeTime,
+} from "../../models/documents/changes.ts";
+import { changeKey, collectedChangesKey, readChangeKey } from "../../models/documents/rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -50,7 +54,7 @@ export class ChangeOutbox {
 
   constructor(host: Host) {
     this.#host = host;
-    this.#logged = nextNumber(host.shard.tip);
+    this.#logged = nextChangeNumber(host.shard.tip);
     this.#service = host.links.offer<Calls>("document changes", {
       collect: (from, batch) => this.#collect(from, batch),
     });
@@ -64,8 +68,8 @@ export class ChangeOutbox {
   copying(operation: Operation): (() => Promise<void>) | undefined {
     const { parts, shard, clock, traffic } = this.#host;
     if (!parts.changes.isKeeping && !this.isBeginning) return undefined;
-    const next = nextNumber(operation);
-    if (next === nextNumber(shard.tip)) return undefined;
+    const next = nextChangeNumber(operation);
+    if (next === nextChangeNumber(shard.tip)) return undefined;
     return () => {
       this.#logged = Math.max(this.#logged, next);
       traffic.announce(shard.tipDurable());
@@ -90,7 +94,7 @@ export class ChangeOutbox {
   catchUp(): Promise<void> | undefined {
     const { links, parts, shard } = this.#host;
     if (links.own === META_SHARD || !parts.changes.isKeeping) return undefined;
-    if (this.#sent >= Math.min(this.#logged, nextNumber(shard.durable))) return undefined;
+    if (this.#sent >= Math.min(this.#logged, nextChangeNumber(shard.durable))) return undefined;
     const starting = links.to(META_SHARD) === undefined ? links.whenUp(META_SHARD) : undefined;
     return starting?.then(() => this.send()) ?? this.send();
   }
@@ -145,7 +149,7 @@ export class ChangeOutbox {
     if (this.#earlier.size > 0) await Promise.allSettled(this.#earlier);
     const { shard, parts } = this.#host;
     shard.run((tx) => {
-      const last = keyFromBytes(tx.get(collectedKey(from)) ?? Buffer.alloc(0));
+      const last = keyFromBytes(tx.get(collectedChangesKey(from)) ?? Buffer.alloc(0));
       const fresh = batch.filter((change) => positionOf(change) > last);
       if (fresh.length === 0) return;
       const decoded = fresh.map(([number, row]) => decodeChange(number, row));
@@ -153,7 +157,7 @@ export class ChangeOutbox {
         tx,
         decoded.filter((change) => parts.changes.keeps(tx, change)),
       );
-      tx.put(collectedKey(from), keyToBytes(positionOf(must(fresh.at(-1)))));
+      tx.put(collectedChangesKey(from), keyToBytes(positionOf(must(fresh.at(-1)))));
     });
     return shard.tipDurable();
   }
@@ -164,5 +168,5 @@ export class ChangeOutbox {
  * removed and added again numbers its changes from 1.
  */
 function positionOf([number, row]: Change): Key {
-  return keyU48(timeOf(row)) + keyU48(number);
+  return keyU48(storedChangeTime(row)) + keyU48(number);
 }

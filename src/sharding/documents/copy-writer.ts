@@ -13,7 +13,7 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import { showId } from "../../models/documents/duplicate-ids.ts";
 import { movedBucket } from "../../models/documents/placement-rules.ts";
 import { placementOf, shardOfDocument } from "../../models/documents/placement.ts";
-import type { Layout } from "../../models/documents/placement.ts";
+import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { duplicateIdsError } from "./settled-duplicates.ts";
 
@@ -26,7 +26,7 @@ export class BucketCopyWriter {
   /** The definition of the new copy, which records the indexed fields that contain arrays. */
   copy: Bucket;
   readonly #namespace: string;
-  readonly #sources: Layout;
+  readonly #sources: BucketShardLayout;
   /**
    * The documents whose _id is taken by a document from another source, by id key and source shard.
    */

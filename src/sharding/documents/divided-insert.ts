@@ -21,15 +21,15 @@ import type {
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
 import { isDocumentError } from "../../engine/documents/insert-documents.ts";
-import { idKeyOf, idName } from "../../models/documents/bucket-writer.ts";
-import { scopeOf } from "../../models/documents/change-scope.ts";
+import { idKeyOf, idFieldName } from "../../models/documents/bucket-writer.ts";
+import { encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import {
   hasScatteredIds,
   placementOf,
   shardOfDocument,
   shardOfSlot,
 } from "../../models/documents/placement.ts";
-import type { Layout } from "../../models/documents/placement.ts";
+import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import { sumOf } from "./divided-reads.ts";
 import { transactWithRetries } from "./document-transactions.ts";
@@ -87,7 +87,7 @@ function repeatedIds(documents: readonly Buffer[]): Map<number, number> {
   const last = new Map<Key, number>();
   const repeats = new Map<number, number>();
   for (const [at, document] of documents.entries()) {
-    if (findElement(document, 0, idName) === undefined) continue;
+    if (findElement(document, 0, idFieldName) === undefined) continue;
     const idKey = idKeyOf(document);
     const earlier = last.get(idKey);
     if (earlier !== undefined) repeats.set(at, earlier);
@@ -100,8 +100,12 @@ function repeatedIds(documents: readonly Buffer[]): Map<number, number> {
  * Returns the shard for a new document. Returns undefined if any shard can handle it, because the
  * shard key is invalid or includes an _id that the shard will generate.
  */
-export function shardOfNewDocument(layout: Layout, document: Buffer): number | undefined {
-  if (layout.key?.has("_id") && findElement(document, 0, idName) === undefined) return undefined;
+export function shardOfNewDocument(
+  layout: BucketShardLayout,
+  document: Buffer,
+): number | undefined {
+  if (layout.key?.has("_id") && findElement(document, 0, idFieldName) === undefined)
+    return undefined;
   try {
     return shardOfDocument(layout, document);
   } catch (error) {
@@ -205,7 +209,9 @@ class DividedInsert {
     const owners = this.#owners;
     const { documents } = this.#request;
     const { context, namespace, bucket } = this.#target;
-    const history = this.#routes.host.parts.changes.kept(scopeOf(namespace, bucket.name));
+    const history = this.#routes.host.parts.changes.kept(
+      encodeWatchedScope(namespace, bucket.name),
+    );
     const isOnOne = context.transaction !== undefined || history !== undefined;
     let end = start + 1;
     let bytes = must(documents[start]).length;

@@ -9,10 +9,10 @@
 import { shardDownError } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { overlaps } from "../../models/documents/change-scope.ts";
+import { scopesOverlap } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
-import { changesFrom, nextNumber } from "../../models/documents/changes.ts";
-import type { RecentPart } from "../../models/documents/recent-parts.ts";
+import { changesFrom, nextChangeNumber } from "../../models/documents/changes.ts";
+import type { ChangeHandover } from "../../models/documents/recent-parts.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { RowsLockedError } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -27,7 +27,7 @@ const BYTES_MAX = 16 * 1024 * 1024;
 const REPLY_MS_MAX = 10_000;
 
 interface Calls {
-  handOver(scope: WatchedScope, bytesMax: number): RecentPart;
+  handOver(scope: WatchedScope, bytesMax: number): ChangeHandover;
   confirm(scope: WatchedScope): void;
 }
 
@@ -56,10 +56,10 @@ export class FirstWatch {
   /** Implements DocumentRouter.beginWatch() on the meta shard. */
   begin(scope: WatchedScope): Promise<number> | undefined {
     const { parts, catalog, shard } = this.#host;
-    const [other, earlier] = [...this.#begun].find(([each]) => overlaps(scope, each)) ?? [];
+    const [other, earlier] = [...this.#begun].find(([each]) => scopesOverlap(scope, each)) ?? [];
     if (other === scope) return earlier;
     if (earlier !== undefined) {
-      return earlier.then(() => this.begin(scope) ?? nextNumber(shard.tip));
+      return earlier.then(() => this.begin(scope) ?? nextChangeNumber(shard.tip));
     }
     if (parts.changes.kept(scope) !== undefined || !catalog.wasSent) return undefined;
     const begun = this.#begin(scope).finally(() => this.#begun.delete(scope));
@@ -88,16 +88,16 @@ export class FirstWatch {
     shard.notBefore(pendingSince);
     const handed = shards.map((each) => this.#service.call(each, "handOver", scope, bytesMax));
     const others = (await this.#replies(handed)) ?? [{ rows: [], lostAt: shard.now }];
-    const before = nextNumber(shard.tip);
+    const before = nextChangeNumber(shard.tip);
     const options = { others, storesRecent: !parts.isDiskFull() };
     this.#write((tx) => parts.changes.watch(tx, scope, options));
     for (const { number, time } of changesFrom(shard.tip, before + 1)) {
       if (time >= pendingSince) return number;
     }
-    return nextNumber(shard.tip);
+    return nextChangeNumber(shard.tip);
   }
 
-  async #handOver(scope: WatchedScope, bytesMax: number): Promise<RecentPart> {
+  async #handOver(scope: WatchedScope, bytesMax: number): Promise<ChangeHandover> {
     const { shard, parts } = this.#host;
     try {
       const part = this.#write((tx) => parts.changes.handOver(tx, scope, bytesMax));

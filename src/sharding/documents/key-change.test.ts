@@ -7,7 +7,7 @@ import {
   numbered,
   retryable,
 } from "../../../test/support/spread-buckets.ts";
-import { entriesHead } from "../../models/documents/rows.ts";
+import { indexEntryPrefix } from "../../models/documents/rows.ts";
 
 test("an update of one document changes its shard key once, and is one event", async (t) => {
   const db = await BucketShards.divided(t, 1, "k");
@@ -22,7 +22,7 @@ test("an update of one document changes its shard key once, and is one event", a
     for (const filter of [{}, { k }]) {
       assert.deepEqual(await db.find("b", { filter }), [{ _id: 0, k }]);
     }
-    assert.deepEqual(db.stored(entriesHead(0)), db.stored());
+    assert.deepEqual(db.stored(indexEntryPrefix(0)), db.stored());
   }
   const events = batchOf(await db.run({ getMore: cursorIdOf(stream), collection: "b" }));
   assert.deepEqual(

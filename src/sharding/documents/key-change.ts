@@ -12,7 +12,7 @@ import type {
 } from "../../engine/documents/documents-api.ts";
 import { andThen } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
-import { rowOf } from "../../models/documents/bucket-writer.ts";
+import { documentRowKey } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
@@ -40,7 +40,7 @@ export function updateAndLeaveShard<T>(
     if (document === undefined) return { result };
     write(place, (writer) => writer.delete(document));
     const bucket = buckets.get(transaction, context, place.bucket);
-    if (locksDocument) buckets.locks.tryLock(transaction, rowOf(bucket, document));
+    if (locksDocument) buckets.locks.tryLock(transaction, documentRowKey(bucket, document));
     return { result, document };
   });
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
-import { entriesHead } from "../../models/documents/rows.ts";
+import { indexEntryPrefix } from "../../models/documents/rows.ts";
 import { sleep } from "../../ports/sleep.ts";
 
 test("no request fails and no write is lost while a bucket moves", async (t) => {
@@ -21,7 +21,7 @@ test("no request fails and no write is lost while a bucket moves", async (t) => 
   await db.all.until(Promise.all(writers));
   assert.equal((await db.find("b", { filter: { n: state.n } })).length, 9);
   assert.deepEqual(
-    [db.stored(), db.stored(entriesHead(0))],
+    [db.stored(), db.stored(indexEntryPrefix(0))],
     [
       [0, 0, 1_200],
       [0, 0, 1_200],

@@ -10,12 +10,12 @@ import { CronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
-import { decodeBucket, withShapeOf } from "../../models/documents/bucket.ts";
+import { decodeBucket, mergeIndexFlags } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { dropUnused, takeId } from "../../models/documents/catalog.ts";
+import { dropUnusedRows, allocateCatalogId } from "../../models/documents/catalog.ts";
 import { movedBucket } from "../../models/documents/placement-rules.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import type { BucketMove, Layout, MovePhase } from "../../models/documents/placement.ts";
+import type { BucketMove, BucketShardLayout, MovePhase } from "../../models/documents/placement.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -45,7 +45,7 @@ export interface BucketMoveHost extends BucketPartsHost {
 export async function moveBucket(
   host: BucketMoveHost,
   bucket: Bucket,
-  layout: Layout,
+  layout: BucketShardLayout,
 ): Promise<void> {
   assert(host.links.own === META_SHARD, "Only the meta shard may move a bucket");
   const steps = new BucketMoveSteps(host, bucket, layout);
@@ -74,14 +74,14 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
   isDone = false;
   readonly #host: BucketMoveHost;
   readonly #bucket: Bucket;
-  readonly #layout: Layout;
+  readonly #layout: BucketShardLayout;
   readonly #pairs: readonly (readonly [source: number, target: number])[];
   #name: BucketMoveId;
   #phase: MovePhase = "copying";
   #enteredAt = 0;
   #drains = 0;
 
-  constructor(host: BucketMoveHost, bucket: Bucket, layout: Layout) {
+  constructor(host: BucketMoveHost, bucket: Bucket, layout: BucketShardLayout) {
     this.#host = host;
     this.#bucket = bucket;
     this.#layout = layout;
@@ -100,9 +100,9 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
       if (bucket.indexes.some(({ state }) => state === "building")) {
         throw new CronosError("UNAVAILABLE", `An index of '${bucket.name}' is being built`);
       }
-      const id = takeId(tx);
+      const id = allocateCatalogId(tx);
       const indexIds = bucket.indexes.map((index) => index.id);
-      for (const _ of indexIds) takeId(tx);
+      for (const _ of indexIds) allocateCatalogId(tx);
       this.#name = { ...this.#name, id };
       const move = { ...this.#layout, id, indexIds, phase: this.#phase };
       replace(this.#host, tx, withMove(bucket, move));
@@ -148,7 +148,8 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
     await executeWithoutQuotas(this.#host.shard, (tx) => {
       const bucket = this.#find(tx);
       const moved = bucket && movedBucket(bucket);
-      if (moved?.id === this.#name.id) replace(this.#host, tx, copies.reduce(withShapeOf, moved));
+      if (moved?.id === this.#name.id)
+        replace(this.#host, tx, copies.reduce(mergeIndexFlags, moved));
       this.isDone = this.#find(tx)?.id === this.#name.id;
     });
   }
@@ -201,7 +202,7 @@ function withMove(bucket: Bucket, move: BucketMove | undefined): Bucket {
 
 function replace({ parts, namespaces }: DocumentsHost, tx: Transaction, bucket: Bucket): void {
   const { catalog } = parts.buckets;
-  dropUnused(tx, [must(catalog.find(tx, bucket.namespaceId, bucket.name))], [bucket]);
+  dropUnusedRows(tx, [must(catalog.find(tx, bucket.namespaceId, bucket.name))], [bucket]);
   catalog.save(tx, bucket);
   tx.useReserve();
   // The moved rows bypassed the quotas, so usage must be measured again.

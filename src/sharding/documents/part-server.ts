@@ -17,9 +17,9 @@ import { recordUnseenChangeTime } from "../../engine/documents/unseen-changes.ts
 import { Interruptions } from "../../engine/sessions/interruptions.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { scopeOf } from "../../models/documents/change-scope.ts";
-import { bucketAway } from "../../models/documents/placement.ts";
-import { documentsHead, rangeOf } from "../../models/documents/rows.ts";
+import { encodeWatchedScope } from "../../models/documents/change-scope.ts";
+import { bucketMovedError } from "../../models/documents/placement.ts";
+import { documentRowPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
 import { RowFootprint } from "../transactions/row-footprint.ts";
@@ -216,16 +216,16 @@ export class BucketPartServer {
       assert(this.#host.links.own === META_SHARD, "Only the meta shard may route a forwarded call");
       return documents[call.name as "find"](context, call.request);
     }
-    if (!catalog.isCurrent) throw bucketAway(call.request.bucket);
+    if (!catalog.isCurrent) throw bucketMovedError(call.request.bucket);
     const bucket = currentBucket(this.#host, context, call.request.bucket);
     const isFenced = bucket?.placement?.move?.phase === "fenced";
-    if (bucket?.id !== call.bucketId || isFenced) throw bucketAway(call.request.bucket);
+    if (bucket?.id !== call.bucketId || isFenced) throw bucketMovedError(call.request.bucket);
     // Wait for prepared transactions that write to the bucket. An insert skips this, and waits
     // later for only the rows that it writes.
     const readsNewest = context.transaction === undefined && !context.hasSnapshot;
     if (!held.isEmpty && readsNewest && call.name !== "insert") {
       const rows = new RowFootprint();
-      const { start, end } = rangeOf(documentsHead(bucket.id));
+      const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));
       rows.reads.deleteRange(start, end);
       if (!held.isFree(rows)) return held.whenFree(rows, () => this.#run(from, context, call));
     }
@@ -289,7 +289,7 @@ export function whenChangesVisible(
   bucket: string,
 ): Promise<void> | undefined {
   if (announced === undefined || context.transaction !== undefined) return undefined;
-  return parts.changes.kept(scopeOf(context.namespaceName, bucket)) && announced;
+  return parts.changes.kept(encodeWatchedScope(context.namespaceName, bucket)) && announced;
 }
 
 function hasCursor({ name }: BucketPartCall): boolean {

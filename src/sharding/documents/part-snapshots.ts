@@ -21,7 +21,7 @@ import { notRunError } from "../../base/outcome.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { DurableState } from "../../engine/sessions/call-context.ts";
-import { documentsPrefix, rangeOf } from "../../models/documents/rows.ts";
+import { documentsPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
 import type { RowClaim } from "../transactions/held-rows.ts";
@@ -128,7 +128,7 @@ export class PartSnapshots {
   #pin(bucketId: number): RowClaim {
     const { held, links } = this.#host;
     assert(links.own !== META_SHARD, "A pin must be on a shard that prepares");
-    const ranges = [rangeOf(arrivalLockName(bucketId, ""))];
+    const ranges = [rowRangeOfPrefix(arrivalLockName(bucketId, ""))];
     return held.claim(new RowFootprint({ reads: { keys: [], ranges } }));
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BucketShards, numbered, retryable } from "../../../test/support/spread-buckets.ts";
-import { entriesHead } from "../../models/documents/rows.ts";
+import { indexEntryPrefix } from "../../models/documents/rows.ts";
 
 test("an index becomes unique only if no shard has duplicates", async (t) => {
   const db = await BucketShards.divided(t, 11, "k");
@@ -26,9 +26,9 @@ for (const layout of [2, "k"]) {
       await db.run({ commitTransaction: 1, ...inside, $db: "admin" });
     };
     await assert.rejects(createAndInsert(1, 3), /E11000/);
-    assert.deepEqual(db.stored(entriesHead(0)), [0, 0, 0]);
+    assert.deepEqual(db.stored(indexEntryPrefix(0)), [0, 0, 0]);
     await createAndInsert(2, 9);
     assert.deepEqual(await db.find("b", { hint: "k", sort: { k: 1 } }, 1), numbered(10));
-    assert.deepEqual(db.stored(entriesHead(0)), db.stored());
+    assert.deepEqual(db.stored(indexEntryPrefix(0)), db.stored());
   });
 }

@@ -7,7 +7,7 @@ import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { collectDistinctValues } from "../../engine/documents/read-documents.ts";
 import { andThen } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
-import { bucketAway, isOnlyOn } from "../../models/documents/placement.ts";
+import { bucketMovedError, isOnlyOnShard } from "../../models/documents/placement.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import { insertDivided } from "./divided-insert.ts";
 import { DividedReads } from "./divided-reads.ts";
@@ -65,7 +65,7 @@ export function routedDocumentCalls(
       if (!usesOtherShards(host, context, request)) {
         return host.calls.distinctResults(context, request);
       }
-      if (context.isAtomic) throw bucketAway(request.bucket);
+      if (context.isAtomic) throw bucketMovedError(request.bucket);
       const { collation } = compileAggregate(host.parts, context, request).environment;
       const parts = { ...host.parts, context, maxTimeMs, inputs: new ShardInputs() };
       const open = () => parts.inputs.lazily(() => calls.aggregate(context, request));
@@ -74,7 +74,7 @@ export function routedDocumentCalls(
     changeIndex: (context, request) => {
       const checked = routes.retrying(context, request.bucket, () => {
         const target = request.isUnique === true ? routes.find(context, request.bucket) : undefined;
-        if (target === undefined || isOnlyOn(target.bucket, META_SHARD)) return undefined;
+        if (target === undefined || isOnlyOnShard(target.bucket, META_SHARD)) return undefined;
         return allSettledOrThrow(
           reads.scatter(target, "changeIndex", { ...request, isDryRun: true }),
         );

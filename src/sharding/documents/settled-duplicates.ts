@@ -4,7 +4,7 @@ import { getOrCreate, pushToMapList } from "../../base/maps.ts";
 import { preparedKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
 import { findDuplicateIds } from "../../models/documents/duplicate-ids.ts";
 import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
-import { documentsHead } from "../../models/documents/rows.ts";
+import { documentRowPrefix } from "../../models/documents/rows.ts";
 import { KeyRangeSet } from "../../shard/turns.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { readPreparedHeader } from "../transactions/prepared-writes.ts";
@@ -26,7 +26,7 @@ export function findSettledDuplicates(viewOf: (shard: number) => ReadView): Dupl
     });
   };
   return findDuplicateIds(viewOf).filter(({ bucket, idKey, shards }) => {
-    const row = new KeyRangeSet({ keys: [documentsHead(bucket.id) + idKey], ranges: [] });
+    const row = new KeyRangeSet({ keys: [documentRowPrefix(bucket.id) + idKey], ranges: [] });
     return !shards.some((shard) => preparedOn(shard).some((writes) => writes.overlaps(row)));
   });
 }

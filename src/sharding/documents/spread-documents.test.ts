@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
 import type { Plain } from "../../../test/support/spread-buckets.ts";
-import { entriesHead } from "../../models/documents/rows.ts";
+import { indexEntryPrefix } from "../../models/documents/rows.ts";
 
 test("new buckets go to the least loaded shard, except capped ones", async (t) => {
   const db = await BucketShards.start(t);
@@ -19,9 +19,9 @@ test("a unique index must begin with the shard key, and is built on all shards",
   };
   assert.match(String((await create({ n: 1 }))["errmsg"]), /must begin with the shard key/);
   assert.equal((await create({ k: 1 }))["codeName"], "DuplicateKey");
-  assert.deepEqual(db.stored(entriesHead(0)), [0, 0, 0]);
+  assert.deepEqual(db.stored(indexEntryPrefix(0)), [0, 0, 0]);
   assert.equal((await create({ k: 1, _id: 1 }))["numIndexesAfter"], 2);
-  assert.deepEqual(db.stored(entriesHead(0)), db.stored());
+  assert.deepEqual(db.stored(indexEntryPrefix(0)), db.stored());
   await assert.rejects(db.move("b", "n"), /must begin with the shard key/);
 });
 

@@ -18,11 +18,11 @@ import { expectSync } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { containsScope, scopeOf } from "../../models/documents/change-scope.ts";
+import { containsScope, encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { isMovable } from "../../models/documents/placement-rules.ts";
-import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
-import type { Layout } from "../../models/documents/placement.ts";
+import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
+import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import { BucketCopier } from "./bucket-copies.ts";
@@ -145,7 +145,7 @@ export class ShardedDocuments implements DocumentRouter {
       const { links, held } = this.#host;
       const isFree =
         links.own === META_SHARD || (context.transaction === undefined && held.isEmpty);
-      const isHere = isFree && isOnlyOn(bucket, links.own);
+      const isHere = isFree && isOnlyOnShard(bucket, links.own);
       if (isHere) return context.atomically(() => expectSync(work(context)));
       if (context.transaction === undefined) return transactWithRetries(this.#host, context, work);
       return this.#routes.orEnd(context, () => work(context));
@@ -184,7 +184,7 @@ export class ShardedDocuments implements DocumentRouter {
    * Chooses the shard for a new bucket. Returns undefined for the meta shard, which needs no
    * placement.
    */
-  newLayout(): Layout | undefined {
+  newLayout(): BucketShardLayout | undefined {
     const shard = this.#host.loadBalancer.leastLoadedShard();
     this.#loads.created(shard);
     return shard === META_SHARD ? undefined : { shards: [shard] };
@@ -230,7 +230,7 @@ export class ShardedDocuments implements DocumentRouter {
   #hasPlacedBucket(scope: WatchedScope): boolean {
     return must(this.placer).buckets.some(({ placement, namespaceId, name }) => {
       const namespace = placement && this.#host.namespaces.pathOf(namespaceId);
-      return namespace !== undefined && containsScope(scope, scopeOf(namespace, name));
+      return namespace !== undefined && containsScope(scope, encodeWatchedScope(namespace, name));
     });
   }
 }

@@ -29,13 +29,13 @@ import { writePipelineOutput } from "../../engine/documents/write-results.ts";
 import { bucketsInPipeline } from "../../engine/operations/pipeline-needs.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import {
-  bucketAway,
-  isBucketAway,
+  bucketMovedError,
+  isBucketMovedError,
   placementOf,
   shardKeyOf,
   shardOfSlot,
 } from "../../models/documents/placement.ts";
-import type { Layout } from "../../models/documents/placement.ts";
+import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { mergeShardResults } from "../../mql/divided/merge-parts.ts";
 import { splitPipeline } from "../../mql/divided/split-pipeline.ts";
 import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
@@ -99,7 +99,7 @@ export function routePipeline(
       const result = calls.aggregate(context, request);
       return written === undefined ? result : traffic.writing(written.bucket, result);
     }
-    if (context.isAtomic) throw bucketAway(request.bucket);
+    if (context.isAtomic) throw bucketMovedError(request.bucket);
     return new CrossShardPipeline(host, context, request).run();
   });
 }
@@ -238,7 +238,7 @@ class CrossShardPipeline implements PipelineSources {
       return results;
     } catch (error) {
       // Some documents may have been merged, so the router must not retry the pipeline.
-      throw isBucketAway(error) ? lostResponseError() : error;
+      throw isBucketMovedError(error) ? lostResponseError() : error;
     } finally {
       results.close();
     }
@@ -271,7 +271,7 @@ class CrossShardPipeline implements PipelineSources {
   }
 }
 
-function checkMergeFields(layout: Layout, { argument, into }: PipelineEnd): void {
+function checkMergeFields(layout: BucketShardLayout, { argument, into }: PipelineEnd): void {
   const on = [argument.get("on") ?? "_id"].flat();
   const { paths } = shardKeyOf(layout);
   if (paths.every((path) => on.includes(path))) return;

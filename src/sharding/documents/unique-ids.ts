@@ -22,7 +22,11 @@ import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { DocumentLockedError } from "../../engine/documents/document-locks.ts";
 import type { MaybePromise, IdUniquenessCheck } from "../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
-import { duplicateId, idName, rowOf } from "../../models/documents/bucket-writer.ts";
+import {
+  duplicateIdError,
+  idFieldName,
+  documentRowKey,
+} from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { isInternalError } from "../../shard/operation.ts";
@@ -116,17 +120,19 @@ class IdCheck implements IdUniquenessCheck {
   }
 
   expect(documents: readonly Buffer[]): MaybePromise<void> {
-    const given = documents.filter((document) => findElement(document, 0, idName) !== undefined);
-    for (const document of given) this.reservation.add(rowOf(this.#call.bucket, document));
+    const given = documents.filter(
+      (document) => findElement(document, 0, idFieldName) !== undefined,
+    );
+    for (const document of given) this.reservation.add(documentRowKey(this.#call.bucket, document));
     return given.length === 0 ? undefined : this.#decide();
   }
 
   check(document: Buffer, isGenerated: boolean): void {
     const { context, bucket } = this.#call;
-    if (isGenerated) this.#generated?.add(rowOf(bucket, document), "free");
-    const state = isGenerated ? "free" : this.reservation.add(rowOf(bucket, document));
+    if (isGenerated) this.#generated?.add(documentRowKey(bucket, document), "free");
+    const state = isGenerated ? "free" : this.reservation.add(documentRowKey(bucket, document));
     if (typeof state === "number") {
-      const { code, message, details } = duplicateId(fullNameOf(this.#call), document);
+      const { code, message, details } = duplicateIdError(fullNameOf(this.#call), document);
       throw new CronosError(code, message, { details: { ...details, holder: state } });
     }
     assert(state !== "asking", "A call must not write while it waits for the other shards");

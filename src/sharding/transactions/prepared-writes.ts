@@ -12,8 +12,8 @@ import type { Key } from "../../base/key.ts";
 import { readKeyU32 } from "../../base/key.ts";
 import { MutationArena } from "../../log/mutation-arena.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
-import { addFigures, figuresOf } from "../../models/documents/figures.ts";
-import { bucketOfFigures, figuresKey } from "../../models/documents/rows.ts";
+import { addToBucketTotals, readBucketTotals } from "../../models/documents/figures.ts";
+import { bucketIdOfTotalsKey, bucketTotalsKey } from "../../models/documents/rows.ts";
 import { readJson } from "../../models/events/topics/rows.ts";
 import { addToKeyCounts, decodeKeyCounts } from "../../models/keys/keys.ts";
 import type { KeyWatcher } from "../../models/keys/keys.ts";
@@ -118,13 +118,13 @@ export function encodePrepared(about: About, trial: TrialRun, tip: ReadView): Bu
 
 function statisticsChanges(operation: Operation, tip: ReadView): StatisticsChange[] {
   const ids = new Set<number | undefined>();
-  const put = (row: Key): void => void ids.add(bucketOfFigures(row));
+  const put = (row: Key): void => void ids.add(bucketIdOfTotalsKey(row));
   operation.peek({ put, delete: () => {}, deleteRange: () => {} });
   return [...ids].flatMap((id) => {
     // A bucket that was dropped has no statistics.
-    if (id === undefined || operation.get(figuresKey(id)) === undefined) return [];
-    const before = figuresOf(tip, id);
-    const after = figuresOf(operation, id);
+    if (id === undefined || operation.get(bucketTotalsKey(id)) === undefined) return [];
+    const before = readBucketTotals(tip, id);
+    const after = readBucketTotals(operation, id);
     return [[id, after.documents - before.documents, after.bytes - before.bytes]];
   });
 }
@@ -155,7 +155,7 @@ export function applyPrepared(
   const mutationsAt = calls.reduce((at, [, bytes]) => at + bytes, headEnd(row));
   decodeMutations(row.subarray(mutationsAt), {
     put: (key, value) => {
-      if (bucketOfFigures(key) !== undefined) return;
+      if (bucketIdOfTotalsKey(key) !== undefined) return;
       if (counts !== undefined && key.startsWith(countPrefix)) return;
       tx.put(key, value);
       if (!key.startsWith(expiryPrefix)) return;
@@ -166,7 +166,7 @@ export function applyPrepared(
   });
   for (const [id, keys, timed] of counts ?? [])
     addToKeyCounts(tx, new Keyspace(id), { keys, timed });
-  for (const [id, documents, bytes] of figures) addFigures(tx, id, { documents, bytes });
+  for (const [id, documents, bytes] of figures) addToBucketTotals(tx, id, { documents, bytes });
   let at = headEnd(row);
   return calls.map(([kind, bytes]) => [kind, Buffer.from(row.subarray(at, (at += bytes)))]);
 }

@@ -1,16 +1,16 @@
 /** The rows of documents that an operation or a transaction uses: see held-rows.ts. */
 import type { Key } from "../../base/key.ts";
 import {
-  bucketOfFigures,
-  documentsHead,
+  bucketIdOfTotalsKey,
+  documentRowPrefix,
   documentsPrefix,
-  rangeOf,
+  rowRangeOfPrefix,
 } from "../../models/documents/rows.ts";
 import { KeyRangeSet } from "../../shard/turns.ts";
 import type { TransactionFootprint, StoredKeyRangeSet } from "../../shard/turns.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 
-export const allDocumentRows = rangeOf(documentsPrefix);
+export const allDocumentRows = rowRangeOfPrefix(documentsPrefix);
 
 export interface StoredFootprint {
   readonly reads: StoredKeyRangeSet;
@@ -36,7 +36,7 @@ export class RowFootprint implements TransactionFootprint {
    */
   get reading(): WriteSink {
     return documentRows(this.reads, (bucketId) => {
-      const { start, end } = rangeOf(documentsHead(bucketId));
+      const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucketId));
       this.reads.deleteRange(start, end);
     });
   }
@@ -52,7 +52,7 @@ export class RowFootprint implements TransactionFootprint {
 
 function documentRows(area: KeyRangeSet, onFigures: (bucketId: number) => void): WriteSink {
   const add = (row: Key): void => {
-    const bucketId = bucketOfFigures(row);
+    const bucketId = bucketIdOfTotalsKey(row);
     if (bucketId !== undefined) onFigures(bucketId);
     else if (row.startsWith(documentsPrefix)) area.put(row);
   };

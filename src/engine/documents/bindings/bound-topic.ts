@@ -8,7 +8,7 @@
  */
 import { CronosError, isCronosError, toCronosError } from "../../../base/errors.ts";
 import { Fifo } from "../../../base/fifo.ts";
-import { isBucketAway } from "../../../models/documents/placement.ts";
+import { isBucketMovedError } from "../../../models/documents/placement.ts";
 import type { Delivery } from "../../../models/events/groups/group.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import { mongoCodeOf, mongoCodes } from "../../../mql/mql-error.ts";
@@ -155,7 +155,7 @@ export class BoundTopic {
         session.write((tx) => this.#acknowledge(tx, delivery));
       });
     } catch (error) {
-      const isRemote = isBucketAway(error);
+      const isRemote = isBucketMovedError(error);
       if (isRemote || mongoCodeOf(error) === mongoCodes.MaxTimeMSExpired) {
         const slow = isRemote ? this.#writeRemote(delivery) : this.#writeInTransaction(delivery, 1);
         return slow.catch((late) => this.#fail(delivery, late));

@@ -8,7 +8,7 @@ import { globMatches } from "../../../base/glob.ts";
 import { invalidField } from "../../../base/invalid-argument.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import {
-  bindingsIn,
+  listBindings,
   deleteBinding,
   encodeBinding,
   findBinding,
@@ -113,7 +113,7 @@ export class DocumentBindings {
   /** Lists the bindings in the caller's namespace. */
   list(context: CallContext): readonly BindingInfo[] {
     const { id } = context.namespace;
-    return bindingsIn(context.view(), id).map((binding) => this.#infoOf(binding));
+    return listBindings(context.view(), id).map((binding) => this.#infoOf(binding));
   }
 
   /** Adds a binding, or replaces the one with this name. */
@@ -124,7 +124,7 @@ export class DocumentBindings {
       const { id } = context.namespaces.find(tx, target);
       const made = bindingOf(request, namespaceId, id);
       const isNew = findBinding(tx, namespaceId, made.name) === undefined;
-      if (isNew && bindingsIn(tx).length >= BINDINGS_MAX) {
+      if (isNew && listBindings(tx).length >= BINDINGS_MAX) {
         throw new CronosError("TOO_LARGE", `Database must have at most ${BINDINGS_MAX} bindings`);
       }
       putBinding(tx, made);
@@ -192,7 +192,7 @@ export class DocumentBindings {
     if (!this.#isStarted) return;
     const wanted = new Map<string, () => BoundTopic>();
     const stopped = new Map<string, string>();
-    for (const binding of bindingsIn(this.#parts.shard.tip)) {
+    for (const binding of listBindings(this.#parts.shard.tip)) {
       const refusal = this.#refusalOf(binding);
       const title = `"${binding.name}" of bucket "${binding.target.bucket}"`;
       if (refusal !== undefined) stopped.set(title, refusal);

@@ -7,7 +7,7 @@ import { ElementCursor, findElement } from "../../../bson/read.ts";
 import { BsonDate, bsonTypes } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument, buildBsonDocument } from "../../../bson/write.ts";
-import { defaultName } from "../../../models/documents/define-index.ts";
+import { defaultIndexName } from "../../../models/documents/define-index.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type {
   BucketRequest,
@@ -87,7 +87,7 @@ const calls: Readonly<Record<BucketCallName, Run>> = {
   createIndex: ({ documents, context, bucket, args }) => {
     const key = args.document("key") ?? nothing;
     const { options } = args;
-    const name = options.text("name") ?? defaultName(key);
+    const name = options.text("name") ?? defaultIndexName(key);
     const index = {
       key,
       name,

@@ -4,14 +4,14 @@ import { documentOf } from "../../../../test/support/documents-fixture.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { IndexRules } from "../bucket-rules.ts";
 import type { Bucket, Index } from "../bucket.ts";
-import { defaultSettings } from "../catalog.ts";
+import { defaultBucketSettings } from "../catalog.ts";
 import { defineIndex } from "../define-index.ts";
 import type { IndexDefinition } from "../define-index.ts";
 import { indexPaths } from "./access-path.ts";
 import { conditionsOf } from "./conditions.ts";
 
 const place = { id: 1, namespaceId: 0, name: "b", uuid: Buffer.alloc(16) };
-const state = { settings: defaultSettings, indexes: [], isRemoved: false, hasLongIds: false };
+const state = { settings: defaultBucketSettings, indexes: [], isRemoved: false, hasLongIds: false };
 const bucket: Bucket = { ...place, ...state };
 
 /** Summarizes the access path as "points/bound ranges", or returns "none". */

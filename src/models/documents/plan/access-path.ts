@@ -13,15 +13,21 @@ import type { Collation } from "../../../mql/collation.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
 import type { IndexRules } from "../bucket-rules.ts";
 import type { IndexField } from "../bucket.ts";
-import { FIELDS_BEGIN_BYTES, ID_BEGIN_BYTES } from "../rows.ts";
+import { TRUNCATED_FIELDS_BYTES, TRUNCATED_ID_BYTES } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import type { Condition, Conditions } from "./conditions.ts";
-import { directionOf, sortPartsOf } from "./entry-order.ts";
-import type { Direction, SortPart } from "./entry-order.ts";
-import { boundsOf, keyTestOf } from "./field-bounds.ts";
-import type { FieldBounds, IndexBounds, TextRules } from "./field-bounds.ts";
-import { implies } from "./implies.ts";
-import { after, descending, includesMissing, joined, RANGE_WORK } from "./key-ranges.ts";
+import { scanDirectionForSort, sortPartsOf } from "./entry-order.ts";
+import type { ScanDirection, SortPart } from "./entry-order.ts";
+import { indexBoundsOf, keyTestOf } from "./field-bounds.ts";
+import type { FieldBounds, IndexBounds, CollationRules } from "./field-bounds.ts";
+import { impliesPartialFilter } from "./implies.ts";
+import {
+  prefixEnd,
+  toDescendingRanges,
+  includesMissing,
+  mergeRanges,
+  RANGE_WORK,
+} from "./key-ranges.ts";
 
 /** A field that would multiply the ranges beyond this is checked on the entries instead. */
 const RANGES_MAX = 1_000;
@@ -61,9 +67,9 @@ export interface AccessPath {
   /** The positions of the sort fields in an entry, or undefined if entries lack a sort field. */
   readonly sortParts: readonly SortPart[] | undefined;
   /** The scan direction that yields the entries in sort order, if there is one. */
-  readonly order: Direction | undefined;
+  readonly order: ScanDirection | undefined;
   /** The scan direction that yields sort order within each individual range, if there is one. */
-  readonly rangeOrder: Direction | undefined;
+  readonly rangeOrder: ScanDirection | undefined;
   /** Whether the query requested this index with a hint. */
   readonly isHinted?: boolean;
 }
@@ -71,7 +77,7 @@ export interface AccessPath {
 const idField: IndexField = { path: "_id", isDescending: false, isMultikey: false };
 const everything: readonly RowRange[] = [{ start: "", end: "\xff" }];
 
-export interface Wanted {
+export interface QueryRequirements {
   /** Whether some id keys were truncated and end in a hash, so that they do not sort by value. */
   readonly hasLongIds: boolean;
   readonly conditions: Conditions;
@@ -82,36 +88,40 @@ export interface Wanted {
 }
 
 /** Returns the access path that scans the documents in _id order. */
-export function primaryPath(wanted: Wanted): AccessPath {
+export function primaryPath(wanted: QueryRequirements): AccessPath {
   return pathWithin([idBoundsOf(wanted)], undefined, wanted);
 }
 
 /** Returns the access paths through an index, or none if it may omit matching documents. */
-export function indexPaths(rules: IndexRules, wanted: Wanted): readonly AccessPath[] {
-  if (!hasAllMatches(rules, wanted)) return [];
+export function indexPaths(rules: IndexRules, wanted: QueryRequirements): readonly AccessPath[] {
+  if (!indexHasAllMatches(rules, wanted)) return [];
   const { fields, isSparse } = rules.index;
   const { conditions, collation, isHinted = false } = wanted;
   const text = textRulesOf(rules.collation, collation);
   const id = wanted.hasLongIds ? undefined : idBoundsOf(wanted);
-  return boundsOf(fields, conditions.all, text)
+  return indexBoundsOf(fields, conditions.all, text)
     .filter((bounds) => isHinted || !isSparse || demandsValue(fields, bounds, conditions))
     .map((bounds) => pathWithin([...bounds, id], rules, wanted));
 }
 
 /** Returns whether the index is usable and its partial filter excludes no matching document. */
-export function hasAllMatches(rules: IndexRules, wanted: Wanted): boolean {
+export function indexHasAllMatches(rules: IndexRules, wanted: QueryRequirements): boolean {
   const { state, isHidden, partialFilter } = rules.index;
   if (state !== "ready" || isHidden) return false;
   if (wanted.isHinted === true || partialFilter === undefined) return true;
-  return implies(wanted.conditions, partialFilter, textRulesOf(rules.collation, wanted.collation));
+  return impliesPartialFilter(
+    wanted.conditions,
+    partialFilter,
+    textRulesOf(rules.collation, wanted.collation),
+  );
 }
 
-function idBoundsOf({ conditions, collation }: Wanted): FieldBounds | undefined {
+function idBoundsOf({ conditions, collation }: QueryRequirements): FieldBounds | undefined {
   if (!conditions.all.some(({ path }) => path === "_id")) return undefined;
-  return boundsOf([idField], conditions.all, textRulesOf(undefined, collation))[0]?.[0];
+  return indexBoundsOf([idField], conditions.all, textRulesOf(undefined, collation))[0]?.[0];
 }
 
-function textRulesOf(own: Collation | undefined, query: Collation | undefined): TextRules {
+function textRulesOf(own: Collation | undefined, query: Collation | undefined): CollationRules {
   const isSame = own === query || areEqual(own?.options, query?.options);
   return { collation: isSame ? own : undefined, skipsText: !isSame };
 }
@@ -133,13 +143,13 @@ function demandsValue(
 function pathWithin(
   bounds: IndexBounds,
   rules: IndexRules | undefined,
-  wanted: Wanted,
+  wanted: QueryRequirements,
 ): AccessPath {
   const { conditions, sort, collation, hasLongIds } = wanted;
   countWork(PATH_WORK + conditions.all.length);
   const fields = rules === undefined ? [idField] : [...rules.index.fields, idField];
   const hasLongKeys = rules === undefined ? hasLongIds : rules.index.hasLongKeys;
-  const bytesMax = rules === undefined ? ID_BEGIN_BYTES : FIELDS_BEGIN_BYTES;
+  const bytesMax = rules === undefined ? TRUNCATED_ID_BYTES : TRUNCATED_FIELDS_BYTES;
   const usable = rules === undefined ? 1 : fields.length - 1;
   const { ranges, boundFields, pointFields } = rangesOf(fields.slice(0, usable), bounds);
   const isCut = ranges.some(({ start, end }) => start.length > bytesMax || end.length > bytesMax);
@@ -161,7 +171,7 @@ function pathWithin(
   return {
     rules,
     fields,
-    ranges: isCut ? joined(ranges.map((range) => cut(range, bytesMax))) : ranges,
+    ranges: isCut ? mergeRanges(ranges.map((range) => cut(range, bytesMax))) : ranges,
     checks,
     boundFields,
     pointFields: isCut ? 0 : pointFields,
@@ -170,8 +180,9 @@ function pathWithin(
     hasDoubles: fields.some(({ isMultikey }) => isMultikey),
     isCovered: !hasLongKeys && !isCut && areExact(bounds, conditions),
     sortParts,
-    order: sortParts && directionOf(sortParts, isFixed),
-    rangeOrder: sortParts && directionOf(sortParts, (at) => at < pointFields || isFixed(at)),
+    order: sortParts && scanDirectionForSort(sortParts, isFixed),
+    rangeOrder:
+      sortParts && scanDirectionForSort(sortParts, (at) => at < pointFields || isFixed(at)),
   };
 }
 
@@ -195,7 +206,7 @@ function rangesOf(
   for (const field of fields) {
     const keys = bounds[boundFields]?.keys;
     if (keys === undefined) break;
-    const own = field.isDescending ? descending(keys) : keys.ranges;
+    const own = field.isDescending ? toDescendingRanges(keys) : keys.ranges;
     const count = ranges.length * own.length;
     if (count > Math.max(RANGES_MAX, ranges.length, own.length)) break;
     countWork(RANGE_WORK * count);
@@ -216,7 +227,7 @@ function combine(points: readonly RowRange[], ranges: readonly RowRange[]): read
 function cut({ start, end }: RowRange, bytesMax: number): RowRange {
   return {
     start: start.slice(0, bytesMax),
-    end: end.length > bytesMax ? after(end.slice(0, bytesMax)) : end,
+    end: end.length > bytesMax ? prefixEnd(end.slice(0, bytesMax)) : end,
   };
 }
 
@@ -233,7 +244,7 @@ function checksOf(
     const conditions = isTested ? tested.filter((each) => each.path === path) : [];
     const test = conditions.length === 0 ? undefined : keyTestOf(conditions);
     if (own === undefined && test === undefined) continue;
-    const ranges = own && (isDescending ? descending(own.keys) : own.keys.ranges);
+    const ranges = own && (isDescending ? toDescendingRanges(own.keys) : own.keys.ranges);
     checks.push({ at, ranges, test });
     checked.push(...(own?.conditions ?? conditions));
   }

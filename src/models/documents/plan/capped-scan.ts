@@ -1,8 +1,8 @@
 /** Replaces a full scan of a capped bucket with a scan in insertion order. */
 import type { Steps } from "../../../mql/steps.ts";
 import type { Bucket } from "../bucket.ts";
-import { cappedLimits, inInsertionOrder } from "../capped.ts";
-import { documentsWith } from "./scan.ts";
+import { cappedLimits, idsInInsertionOrder } from "../capped.ts";
+import { documentsByIdKeys } from "./scan.ts";
 import type { ReadPlan, Scan } from "./scan.ts";
 
 export interface UnsortedRead {
@@ -23,5 +23,8 @@ export function cappedScan(
   if (read.kind !== "path" || read.path.rules !== undefined) return undefined;
   const isNatural = hint === undefined ? read.path.boundFields === 0 : hint === "$natural";
   if (!isNatural || cappedLimits(bucket.settings) === undefined) return undefined;
-  return documentsWith(inInsertionOrder(scan.view, bucket.id, read.path.order === "reverse"), scan);
+  return documentsByIdKeys(
+    idsInInsertionOrder(scan.view, bucket.id, read.path.order === "reverse"),
+    scan,
+  );
 }

@@ -11,18 +11,18 @@ import type { Collation } from "../../../mql/collation.ts";
 import { isLargeValue } from "../../../mql/large-values.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
-import { rulesOf } from "../bucket-rules.ts";
+import { bucketRulesOf } from "../bucket-rules.ts";
 import type { Bucket } from "../bucket.ts";
-import { ID_KEY_BYTES_MAX, shortKey } from "../rows.ts";
+import { ID_KEY_BYTES_MAX, shortenKey } from "../rows.ts";
 import { indexPaths, primaryPath } from "./access-path.ts";
-import type { AccessPath, Wanted } from "./access-path.ts";
+import type { AccessPath, QueryRequirements } from "./access-path.ts";
 import { conditionsOf } from "./conditions.ts";
-import { byPromise, SourceFinder, sourceOf } from "./find-sources.ts";
+import { compareAccessPaths, SourceFinder, sourceOfAccessPath } from "./find-sources.ts";
 import { nearPlan } from "./near-plan.ts";
 import type { ReadPlan } from "./scan.ts";
 import { searchPaths } from "./search-paths.ts";
-import { hasSortKeys, isCovered, isInOrder } from "./source.ts";
-import type { Source } from "./source.ts";
+import { hasSortKeys, isCovered, isInSortOrder } from "./source.ts";
+import type { CandidateSource } from "./source.ts";
 
 /** More sources than this cost more to compare than they can save. */
 const SOURCES_MAX = 8;
@@ -56,29 +56,37 @@ export function choosePlan(request: PlanRequest): Plan {
   const { bucket, filter, collation, hint, context } = request;
   const id = hint === undefined ? idIn(filter, collation !== undefined) : undefined;
   if (id !== undefined && !isLargeValue(id)) {
-    const idKey = shortKey(orderedKey(id), ID_KEY_BYTES_MAX);
+    const idKey = shortenKey(orderedKey(id), ID_KEY_BYTES_MAX);
     return { read: { kind: "document", idKey }, isSorted: true };
   }
   const conditions = conditionsOf(filter, { context });
   const sort = request.isCount === true || request.sort?.length === 0 ? undefined : request.sort;
   const { hasLongIds } = bucket;
-  const wanted: Wanted = { conditions, sort, collation, hasLongIds, isHinted: hint !== undefined };
+  const wanted: QueryRequirements = {
+    conditions,
+    sort,
+    collation,
+    hasLongIds,
+    isHinted: hint !== undefined,
+  };
   if (hint !== undefined) return hintedPlan(request, wanted);
   const finder = new SourceFinder(bucket, context);
-  const sourcesOf = (own: Wanted): Source[] => finder.sourcesOf(own).slice(0, SOURCES_MAX);
-  const near = request.isByDistance && nearPlan(rulesOf(bucket).searches, wanted, sourcesOf);
+  const sourcesOf = (own: QueryRequirements): CandidateSource[] =>
+    finder.sourcesOf(own).slice(0, SOURCES_MAX);
+  const near = request.isByDistance && nearPlan(bucketRulesOf(bucket).searches, wanted, sourcesOf);
   if (near) return { read: near, isSorted: true };
   const sources = sourcesOf(wanted);
   const best = sources.find((source) => isBest(source, wanted, request));
   if (best !== undefined) return planOf(best);
-  const ordered = sort && !sources.some(isInOrder) ? orderedPath(request, wanted) : undefined;
+  const ordered = sort && !sources.some(isInSortOrder) ? orderedPath(request, wanted) : undefined;
   const [first] = sources;
-  if (first === undefined) return planOf(sourceOf(ordered ?? primaryPath(wanted)));
+  if (first === undefined) return planOf(sourceOfAccessPath(ordered ?? primaryPath(wanted)));
   const hasLimit = request.limit !== undefined;
   const inOrder = hasLimit ? ordered : undefined;
-  const sortsEntries = hasLimit && sources.some((each) => !isInOrder(each) && hasSortKeys(each));
+  const sortsEntries =
+    hasLimit && sources.some((each) => !isInSortOrder(each) && hasSortKeys(each));
   if (sources.length === 1 && inOrder === undefined && !sortsEntries) return planOf(first);
-  const isSorted = inOrder !== undefined || sortsEntries || sources.some(isInOrder);
+  const isSorted = inOrder !== undefined || sortsEntries || sources.some(isInSortOrder);
   return { read: { kind: "race", sources, inOrder, isSorted, hasLimit }, isSorted };
 }
 
@@ -98,29 +106,33 @@ function idIn(filter: FilterNode, hasCollation: boolean): BsonValue | undefined 
   return isPlain && !isArray(value) ? value : undefined;
 }
 
-function planOf(source: Source): Plan {
-  return { read: source, isSorted: isInOrder(source) };
+function planOf(source: CandidateSource): Plan {
+  return { read: source, isSorted: isInSortOrder(source) };
 }
 
-function hintedPlan(request: PlanRequest, wanted: Wanted): Plan {
+function hintedPlan(request: PlanRequest, wanted: QueryRequirements): Plan {
   const { bucket, hint, isReversed } = request;
   if (hint === "$natural") {
     const order = isReversed === true ? "reverse" : undefined;
     return { read: { kind: "path", path: { ...primaryPath(wanted), order } }, isSorted: false };
   }
-  const rules = rulesOf(bucket).indexes.find(({ index }) => index.name === hint);
-  const searches = rulesOf(bucket).searches.filter(({ index }) => index.name === hint);
+  const rules = bucketRulesOf(bucket).indexes.find(({ index }) => index.name === hint);
+  const searches = bucketRulesOf(bucket).searches.filter(({ index }) => index.name === hint);
   const near = request.isByDistance && nearPlan(searches, wanted, () => []);
   if (near) return { read: near, isSorted: true };
   const [path] =
     rules === undefined
       ? searchPaths(searches, wanted)
-      : indexPaths(rules, wanted).toSorted(byPromise);
-  return planOf(sourceOf(path ?? { ...primaryPath(wanted), isHinted: hint === "_id_" }));
+      : indexPaths(rules, wanted).toSorted(compareAccessPaths);
+  return planOf(sourceOfAccessPath(path ?? { ...primaryPath(wanted), isHinted: hint === "_id_" }));
 }
 
 /** Returns whether the source is so good that no other source needs to be tried. */
-function isBest(source: Source, { sort }: Wanted, { isCount }: PlanRequest): boolean {
+function isBest(
+  source: CandidateSource,
+  { sort }: QueryRequirements,
+  { isCount }: PlanRequest,
+): boolean {
   if (source.kind === "union" && source.parts.length === 0) return true;
   if (source.kind === "path") {
     const { rules, ranges, pointFields, checks } = source.path;
@@ -130,19 +142,19 @@ function isBest(source: Source, { sort }: Wanted, { isCount }: PlanRequest): boo
     // The scan may read many entries that fail the checks.
     if (checks.length > 0) return false;
   } else if (isCount !== true) return false;
-  return isCovered(source) && (sort === undefined || isInOrder(source));
+  return isCovered(source) && (sort === undefined || isInSortOrder(source));
 }
 
 /** Returns an access path that yields all documents in sort order, if one is worth using. */
-function orderedPath(request: PlanRequest, wanted: Wanted): AccessPath | undefined {
+function orderedPath(request: PlanRequest, wanted: QueryRequirements): AccessPath | undefined {
   const primary = primaryPath(wanted);
   if (primary.order !== undefined) return primary;
   // Without a limit, a full scan rejects non-matching documents faster than an index scan.
   if (request.limit === undefined && request.filter.kind !== "always") return undefined;
   const [first] = wanted.sort ?? [];
-  return rulesOf(request.bucket)
+  return bucketRulesOf(request.bucket)
     .indexes.filter(({ index }) => index.fields[0]?.path === first?.path)
     .flatMap((rules) => indexPaths(rules, wanted))
     .filter(({ order }) => order !== undefined)
-    .sort(byPromise)[0];
+    .sort(compareAccessPaths)[0];
 }

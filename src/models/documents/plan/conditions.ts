@@ -27,14 +27,14 @@ export interface Condition {
 }
 
 /** A disjunction ($or): at least one of the branches must match. */
-export interface Choice {
+export interface Disjunction {
   readonly branches: readonly FilterNode[];
   readonly element: ElementScope | undefined;
 }
 
 export interface Conditions {
   readonly all: readonly Condition[];
-  readonly choices: readonly Choice[];
+  readonly choices: readonly Disjunction[];
   /** The $text and geo conditions, with paths relative to the document root. */
   readonly searches: readonly FilterNode[];
   /** Whether the conditions and choices together are equivalent to the filter. */
@@ -58,7 +58,7 @@ export function conditionsOf(filter: FilterNode, options: ConditionsOptions = {}
 
 class Collector implements Conditions {
   readonly all: Condition[] = [];
-  readonly choices: Choice[] = [];
+  readonly choices: Disjunction[] = [];
   readonly searches: FilterNode[] = [];
   areAll = true;
   isImpossible = false;

@@ -10,11 +10,16 @@ import { orderedKey } from "../../../bson/ordered-key.ts";
 import { BsonDate, isDocument, ObjectId } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { CompareOperator, FilterNode } from "../../../mql/filter/filter-node.ts";
-import { rulesOf } from "../bucket-rules.ts";
+import { bucketRulesOf } from "../bucket-rules.ts";
 import type { Bucket, Index } from "../bucket.ts";
-import { documentsHead, entriesHead, FIELDS_BEGIN_BYTES, ID_BEGIN_BYTES } from "../rows.ts";
+import {
+  documentRowPrefix,
+  indexEntryPrefix,
+  TRUNCATED_FIELDS_BYTES,
+  TRUNCATED_ID_BYTES,
+} from "../rows.ts";
 import type { RowRange } from "../rows.ts";
-import { after, intersection, inverted, keyRangesOf } from "./key-ranges.ts";
+import { prefixEnd, intersectKeyRanges, invertRanges, keyRangesOf } from "./key-ranges.ts";
 import type { KeyRanges } from "./key-ranges.ts";
 
 export interface DirectRequest {
@@ -46,16 +51,16 @@ export function directPlan(bucket: Bucket, request: DirectRequest): DirectPlan |
   if (direction !== 1 && direction !== -1) return undefined;
   const isForward = direction === 1;
   if (path === "_id") return hint === undefined ? byId(bucket, asked?.[1], isForward) : undefined;
-  const index = rulesOf(bucket).plainIndexOn(path);
+  const index = bucketRulesOf(bucket).plainIndexOn(path);
   if (index === undefined || (hint !== undefined && hint !== index.name)) return undefined;
-  const head = entriesHead(index.id);
+  const head = indexEntryPrefix(index.id);
   const place = { index, isReversed: isForward === (index.fields[0]?.isDescending ?? false) };
   if (asked === undefined) {
-    return index.isSparse ? undefined : { ...place, start: head, end: after(head) };
+    return index.isSparse ? undefined : { ...place, start: head, end: prefixEnd(head) };
   }
-  const range = rangeIn(asked[1], FIELDS_BEGIN_BYTES);
+  const range = rangeIn(asked[1], TRUNCATED_FIELDS_BYTES);
   if (range === undefined) return undefined;
-  const [own = range] = index.fields[0]?.isDescending === true ? inverted([range]) : [range];
+  const [own = range] = index.fields[0]?.isDescending === true ? invertRanges([range]) : [range];
   return { ...place, start: head + own.start, end: head + own.end };
 }
 
@@ -85,11 +90,11 @@ function isSimple(node: FilterNode): boolean {
 }
 
 function byValue(bucket: Bucket, path: string, value: BsonValue): DirectPlan | undefined {
-  const index = rulesOf(bucket).plainIndexOn(path);
-  const range = index && rangeIn(value, FIELDS_BEGIN_BYTES);
+  const index = bucketRulesOf(bucket).plainIndexOn(path);
+  const range = index && rangeIn(value, TRUNCATED_FIELDS_BYTES);
   if (index === undefined || range === undefined) return undefined;
-  const [own = range] = index.fields[0]?.isDescending === true ? inverted([range]) : [range];
-  const head = entriesHead(index.id);
+  const [own = range] = index.fields[0]?.isDescending === true ? invertRanges([range]) : [range];
+  const head = indexEntryPrefix(index.id);
   const isOne = index.isUnique && index.fields.length === 1 && index.error === undefined;
   return { index, isReversed: false, start: head + own.start, end: head + own.end, isOne };
 }
@@ -107,10 +112,10 @@ function byId(
   isForward: boolean,
 ): DirectPlan | undefined {
   if (bucket.hasLongIds) return undefined;
-  const head = documentsHead(bucket.id);
+  const head = documentRowPrefix(bucket.id);
   const place = { index: undefined, isReversed: !isForward };
-  if (condition === undefined) return { ...place, start: head, end: after(head) };
-  const range = rangeIn(condition, ID_BEGIN_BYTES);
+  if (condition === undefined) return { ...place, start: head, end: prefixEnd(head) };
+  const range = rangeIn(condition, TRUNCATED_ID_BYTES);
   const isOne = isPlain(condition);
   return range && { ...place, start: head + range.start, end: head + range.end, isOne };
 }
@@ -119,7 +124,7 @@ function byId(
 function rangeIn(condition: BsonValue, bytesMax: number): RowRange | undefined {
   if (isPlain(condition)) {
     const start = orderedKey(condition);
-    return start.length > bytesMax ? undefined : { start, end: after(start) };
+    return start.length > bytesMax ? undefined : { start, end: prefixEnd(start) };
   }
   if (!isDocument(condition)) return undefined;
   let all: KeyRanges | undefined;
@@ -128,7 +133,7 @@ function rangeIn(condition: BsonValue, bytesMax: number): RowRange | undefined {
     if (operator === undefined || !isPlain(value)) return undefined;
     const own = keyRangesOf({ kind: "compare", path: "", operator, value });
     if (own?.isExact !== true) return undefined;
-    all = all === undefined ? own : intersection(all, own);
+    all = all === undefined ? own : intersectKeyRanges(all, own);
   }
   const [range] = all?.ranges ?? [];
   if (range === undefined || all?.ranges.length !== 1) return undefined;

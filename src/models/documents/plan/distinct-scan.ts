@@ -7,18 +7,18 @@ import type { Key } from "../../../base/key.ts";
 import { invertedKey, typeClasses } from "../../../bson/ordered-key.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import { valuesAt } from "../../../mql/values-at.ts";
-import { rulesOf } from "../bucket-rules.ts";
+import { bucketRulesOf } from "../bucket-rules.ts";
 import type { IndexRules } from "../bucket-rules.ts";
-import { entriesHead, idKeyAt } from "../rows.ts";
+import { indexEntryPrefix, idKeyOffset } from "../rows.ts";
 import { indexPaths } from "./access-path.ts";
 import type { AccessPath } from "./access-path.ts";
 import { choosePlan } from "./choose-plan.ts";
 import type { PlanRequest } from "./choose-plan.ts";
 import { conditionsOf } from "./conditions.ts";
-import { after } from "./key-ranges.ts";
+import { prefixEnd } from "./key-ranges.ts";
 import { STEP_ROWS } from "./race.ts";
 import { checkedRows, fieldStarts } from "./read-entries.ts";
-import { examine } from "./scan.ts";
+import { fetchIfMatching } from "./scan.ts";
 import type { Scan } from "./scan.ts";
 
 export interface DistinctPlan {
@@ -34,7 +34,7 @@ export function distinctPlan(request: PlanRequest, field: string): DistinctPlan 
   const conditions = conditionsOf(filter, { context });
   const isOfAll = filter.kind === "always";
   const wanted = { conditions, collation, sort: undefined, hasLongIds: bucket.hasLongIds };
-  const usable = rulesOf(bucket).indexes.filter((rules) => hasValues(rules, field, isOfAll));
+  const usable = bucketRulesOf(bucket).indexes.filter((rules) => hasValues(rules, field, isOfAll));
   const { read } = choosePlan(request);
   const paths = usable.flatMap((rules) => {
     // Documents that a sparse index lacks have no value to contribute.
@@ -57,7 +57,7 @@ function hasValues({ index, collation }: IndexRules, field: string, isOfAll: boo
 
 /** Yields a subset of the matching documents that covers all distinct values of the field. */
 export function* distinctDocuments({ path, at }: DistinctPlan, scan: Scan): Steps<Buffer> {
-  const head = entriesHead(path.rules?.index.id ?? 0);
+  const head = indexEntryPrefix(path.rules?.index.id ?? 0);
   let steps = 0;
   for (const { start, end } of path.ranges) {
     if (++steps % STEP_ROWS === 0) yield undefined;
@@ -67,7 +67,8 @@ export function* distinctDocuments({ path, at }: DistinctPlan, scan: Scan): Step
         if (++steps % STEP_ROWS === 0) yield undefined;
         let bound: Key | undefined;
         const row = step.value;
-        const found = row === undefined ? [] : examine(row[0].slice(idKeyAt(...row)), scan);
+        const found =
+          row === undefined ? [] : fetchIfMatching(row[0].slice(idKeyOffset(...row)), scan);
         for (const document of found) {
           yield document;
           if (row && document) bound = boundAfter(row[0], document, { path, at });
@@ -92,5 +93,5 @@ function boundAfter(row: Key, document: Buffer, { path, at }: DistinctPlan): Key
   // A missing field and an empty array have these keys, too.
   const isAmbiguous = typeClass === typeClasses.null || typeClass === typeClasses.undefined;
   if (isAmbiguous && valuesAt(document, field).length === 0) return undefined;
-  return after(row.slice(0, starts[at + 1]));
+  return prefixEnd(row.slice(0, starts[at + 1]));
 }

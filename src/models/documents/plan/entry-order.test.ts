@@ -2,33 +2,33 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encoded } from "../../../../test/support/documents-fixture.ts";
 import { invertedKey, orderedKey } from "../../../bson/ordered-key.ts";
-import { directionOf, sortKeyIn } from "./entry-order.ts";
+import { scanDirectionForSort, documentSortKey } from "./entry-order.ts";
 
-test("directionOf() skips fields with a single value, and needs one direction", () => {
+test("scanDirectionForSort() skips fields with a single value, and needs one direction", () => {
   const parts = [
     { at: 1, isOpposite: true },
     { at: 3, isOpposite: true },
   ];
   assert.equal(
-    directionOf(parts, (at) => at % 2 === 0),
+    scanDirectionForSort(parts, (at) => at % 2 === 0),
     "reverse",
   );
   assert.equal(
-    directionOf(parts, (at) => at === 0),
+    scanDirectionForSort(parts, (at) => at === 0),
     undefined,
   );
   assert.equal(
-    directionOf([{ at: 0, isOpposite: false }, ...parts], (at) => at === 2),
+    scanDirectionForSort([{ at: 0, isOpposite: false }, ...parts], (at) => at === 2),
     undefined,
   );
 });
 
-test("sortKeyIn() joins the keys of the fields, unless there is an array on a path", () => {
+test("documentSortKey() joins the keys of the fields, unless there is an array on a path", () => {
   const sort = [
     { path: "a.b", isDescending: true },
     { path: "c", isDescending: false },
   ];
   const expected = invertedKey(orderedKey(5)) + orderedKey(null);
-  assert.equal(sortKeyIn(encoded({ a: { b: 5 } }), sort), expected);
-  assert.equal(sortKeyIn(encoded({ a: [{ b: 5 }] }), sort), undefined);
+  assert.equal(documentSortKey(encoded({ a: { b: 5 } }), sort), expected);
+  assert.equal(documentSortKey(encoded({ a: [{ b: 5 }] }), sort), undefined);
 });

@@ -10,7 +10,7 @@ import type { SortField } from "../../../mql/sort-order.ts";
 import type { IndexField } from "../bucket.ts";
 import type { IndexBounds } from "./field-bounds.ts";
 
-export type Direction = "forward" | "reverse";
+export type ScanDirection = "forward" | "reverse";
 
 /** The location of a sort field in an index entry. */
 export interface SortPart {
@@ -53,10 +53,10 @@ function hasAllElements(fields: readonly IndexField[], bounds: IndexBounds, at: 
  * Returns the scan direction that yields sort order, if any. `isFixed` returns whether the query
  * restricts a field to a single value.
  */
-export function directionOf(
+export function scanDirectionForSort(
   parts: readonly SortPart[],
   isFixed: (at: number) => boolean,
-): Direction | undefined {
+): ScanDirection | undefined {
   let isReversed: boolean | undefined;
   let next = 0;
   for (const { at, isOpposite } of parts) {
@@ -72,7 +72,7 @@ export function directionOf(
  * Computes the sort key that the document's index entry would have. Returns undefined if a sort
  * path contains an array.
  */
-export function sortKeyIn(document: Buffer, sort: readonly SortField[]): Key | undefined {
+export function documentSortKey(document: Buffer, sort: readonly SortField[]): Key | undefined {
   let sortKey = "";
   for (const { path, isDescending } of sort) {
     const key = scalarKeyAt(document, path);

@@ -13,7 +13,7 @@ import type { Filter } from "../../../mql/filter/filter.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { IndexField } from "../bucket.ts";
 import type { Condition } from "./conditions.ts";
-import { intersection, keyRangesOf } from "./key-ranges.ts";
+import { intersectKeyRanges, keyRangesOf } from "./key-ranges.ts";
 import type { KeyField, KeyRanges } from "./key-ranges.ts";
 
 /** The maximum number of alternative bounds that are tried for a multikey index. */
@@ -28,13 +28,13 @@ export interface FieldBounds {
 /** The bounds on each field of an index. An undefined element allows any key. */
 export type IndexBounds = readonly (FieldBounds | undefined)[];
 
-export type TextRules = Pick<KeyField, "collation" | "skipsText">;
+export type CollationRules = Pick<KeyField, "collation" | "skipsText">;
 
 /** Returns alternative bounds. Every matching document has an entry within each alternative. */
-export function boundsOf(
+export function indexBoundsOf(
   fields: readonly IndexField[],
   conditions: readonly Condition[],
-  text: TextRules,
+  text: CollationRules,
 ): readonly IndexBounds[] {
   const options = fields.map((field) => optionsOf(field, conditions, text));
   if (!fields.some(({ isMultikey }) => isMultikey)) return [options.map(([only]) => only)];
@@ -54,7 +54,7 @@ export function boundsOf(
 function optionsOf(
   { path, isMultikey, arrayDepth }: IndexField,
   conditions: readonly Condition[],
-  { collation, skipsText }: TextRules,
+  { collation, skipsText }: CollationRules,
 ): readonly FieldBounds[] {
   const options: FieldBounds[] = [];
   if (isMultikey && /(?:^|\.)\d+(?:\.|$)/.test(path)) return options;
@@ -69,7 +69,7 @@ function optionsOf(
     if (same === undefined) options.push({ keys, conditions: [condition] });
     else {
       const both = [...same.conditions, condition];
-      options[at] = { keys: intersection(same.keys, keys), conditions: both };
+      options[at] = { keys: intersectKeyRanges(same.keys, keys), conditions: both };
     }
   }
   return options.sort((a, b) => Number(b.keys.arePoints) - Number(a.keys.arePoints));

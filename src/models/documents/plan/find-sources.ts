@@ -3,16 +3,16 @@
  */
 import { workMeter } from "../../../base/work-meter.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
-import { rulesOf } from "../bucket-rules.ts";
+import { bucketRulesOf } from "../bucket-rules.ts";
 import type { IndexRules } from "../bucket-rules.ts";
 import type { Bucket } from "../bucket.ts";
 import { indexPaths, primaryPath } from "./access-path.ts";
-import type { AccessPath, Wanted } from "./access-path.ts";
+import type { AccessPath, QueryRequirements } from "./access-path.ts";
 import { conditionsOf } from "./conditions.ts";
-import type { Choice, Condition, Conditions } from "./conditions.ts";
+import type { Disjunction, Condition, Conditions } from "./conditions.ts";
 import { searchPaths } from "./search-paths.ts";
-import { hasSortKeys, isCovered, isInOrder } from "./source.ts";
-import type { Source } from "./source.ts";
+import { hasSortKeys, isCovered, isInSortOrder } from "./source.ts";
+import type { CandidateSource } from "./source.ts";
 
 /** The planner cannot pause, so it tries no more branches after this much work (about 50 ms). */
 const WORK_MAX = 1_000_000;
@@ -21,7 +21,7 @@ const MERGED_MAX = 200;
 /** The maximum number of sources that are compared for one $or branch. */
 const BRANCH_SOURCES_MAX = 4;
 
-const nothing: Source = { kind: "union", parts: [] };
+const nothing: CandidateSource = { kind: "union", parts: [] };
 
 export class SourceFinder {
   readonly #indexes: readonly IndexRules[];
@@ -30,8 +30,8 @@ export class SourceFinder {
   readonly #stopAt = workMeter.done + WORK_MAX;
 
   constructor(bucket: Bucket, context: QueryContext | undefined) {
-    this.#indexes = rulesOf(bucket).indexes;
-    this.#searches = rulesOf(bucket).searches;
+    this.#indexes = bucketRulesOf(bucket).indexes;
+    this.#searches = bucketRulesOf(bucket).searches;
     this.#context = context;
   }
 
@@ -39,20 +39,24 @@ export class SourceFinder {
    * Returns the sources for a query, the most promising first. If `own` is given, an access path
    * must use at least one of those conditions.
    */
-  sourcesOf(wanted: Wanted, own?: readonly Condition[]): readonly Source[] {
+  sourcesOf(wanted: QueryRequirements, own?: readonly Condition[]): readonly CandidateSource[] {
     const { conditions } = wanted;
     if (conditions.isImpossible) return [nothing];
     const paths = this.#pathsOf(wanted).filter((path) => own === undefined || uses(path, own));
     const kept: AccessPath[] = [];
-    for (const path of paths.sort(byPromise)) {
+    for (const path of paths.sort(compareAccessPaths)) {
       if (!kept.some((other) => supersedes(other, path))) kept.push(path);
     }
     const unions = conditions.choices.flatMap((choice) => this.#unionsOf(choice, wanted));
-    return [...searchPaths(this.#searches, wanted).map(sourceOf), ...unions, ...kept.map(sourceOf)];
+    return [
+      ...searchPaths(this.#searches, wanted).map(sourceOfAccessPath),
+      ...unions,
+      ...kept.map(sourceOfAccessPath),
+    ];
   }
 
   /** Returns the access paths that exclude at least some documents. */
-  #pathsOf(wanted: Wanted): AccessPath[] {
+  #pathsOf(wanted: QueryRequirements): AccessPath[] {
     const { all } = wanted.conditions;
     const paths = all.some(({ path }) => path === "_id") ? [primaryPath(wanted)] : [];
     for (const rules of this.#indexes) {
@@ -71,10 +75,10 @@ export class SourceFinder {
    * Plans each branch of an $or together with the enclosing conditions. Returns no sources if any
    * branch has no source.
    */
-  #unionsOf(choice: Choice, wanted: Wanted): readonly Source[] {
+  #unionsOf(choice: Disjunction, wanted: QueryRequirements): readonly CandidateSource[] {
     const { branches, element } = choice;
     const outer = wanted.conditions;
-    const found: (readonly Source[])[] = [];
+    const found: (readonly CandidateSource[])[] = [];
     for (const branch of branches) {
       if (++workMeter.done > this.#stopAt) return [];
       const own = conditionsOf(branch, { context: this.#context, element });
@@ -97,17 +101,17 @@ export class SourceFinder {
  * Returns the union of each branch's shortest source. If a different combination can serve the
  * sort, it is returned first.
  */
-function unionsOf(branches: readonly (readonly Source[])[]): readonly Source[] {
-  const shortest: Source = { kind: "union", parts: branches.map(shortestOf) };
+function unionsOf(branches: readonly (readonly CandidateSource[])[]): readonly CandidateSource[] {
+  const shortest: CandidateSource = { kind: "union", parts: branches.map(shortestOf) };
   if (branches.length === 0) return [shortest];
   const areSingle = branches.every((sources) => sources.length === 1);
-  const ordered = branches.map((sources) => sources.find(isInOrder));
+  const ordered = branches.map((sources) => sources.find(isInSortOrder));
   if (ordered.every((source) => source !== undefined)) {
     const paths = ordered.flatMap(mergedPaths);
-    const merge: Source = { kind: "merge", paths };
+    const merge: CandidateSource = { kind: "merge", paths };
     if (paths.length <= MERGED_MAX) return areSingle ? [merge] : [merge, shortest];
   }
-  const isMixed = (sources: readonly Source[]): boolean => {
+  const isMixed = (sources: readonly CandidateSource[]): boolean => {
     return sources.some(hasSortKeys) && !sources.every(hasSortKeys);
   };
   if (!branches.some(isMixed)) return [shortest];
@@ -115,14 +119,14 @@ function unionsOf(branches: readonly (readonly Source[])[]): readonly Source[] {
   return [{ kind: "union", parts: sortable.map(shortestOf) }, shortest];
 }
 
-function shortestOf(sources: readonly Source[]): Source {
+function shortestOf(sources: readonly CandidateSource[]): CandidateSource {
   const [first = nothing] = sources;
   const isExact = first.kind === "path" && first.path.checks.length === 0 && isCovered(first);
   if (sources.length === 1 || isExact) return first;
   return { kind: "shortest", parts: sources.slice(0, BRANCH_SOURCES_MAX) };
 }
 
-function mergedPaths(source: Source): readonly AccessPath[] {
+function mergedPaths(source: CandidateSource): readonly AccessPath[] {
   if (source.kind === "path") return [source.path];
   return source.kind === "merge" ? source.paths : [];
 }
@@ -130,7 +134,7 @@ function mergedPaths(source: Source): readonly AccessPath[] {
 /**
  * Converts an access path to a source. Ranges that are each in sort order, as with $in, are merged.
  */
-export function sourceOf(path: AccessPath): Source {
+export function sourceOfAccessPath(path: AccessPath): CandidateSource {
   const { ranges, order, rangeOrder } = path;
   if (order !== undefined || rangeOrder === undefined || ranges.length > MERGED_MAX) {
     return { kind: "path", path };
@@ -140,7 +144,7 @@ export function sourceOf(path: AccessPath): Source {
 }
 
 /** Paths with more single values, then with more conditions, then with fewer fields come first. */
-export function byPromise(a: AccessPath, b: AccessPath): number {
+export function compareAccessPaths(a: AccessPath, b: AccessPath): number {
   return (
     b.pointFields - a.pointFields ||
     b.boundFields - a.boundFields ||

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
 import { conditionsIn } from "../../../../test/support/planned-bucket.ts";
-import { implies } from "./implies.ts";
+import { impliesPartialFilter } from "./implies.ts";
 
-test("implies() holds only if every document that matches is in the partial index", () => {
+test("impliesPartialFilter() holds only if every document that matches is in the partial index", () => {
   const cases = [
     [{ a: 6 }, { a: { $gt: 5 } }, true],
     [{ a: { $gte: 5 } }, { a: { $gt: 5 } }, false],
@@ -18,8 +18,15 @@ test("implies() holds only if every document that matches is in the partial inde
   ] as const;
   for (const [query, partial, expected] of cases) {
     const shown = JSON.stringify([query, partial]);
-    assert.equal(implies(conditionsIn(query), documentOf(partial), {}), expected, shown);
+    assert.equal(
+      impliesPartialFilter(conditionsIn(query), documentOf(partial), {}),
+      expected,
+      shown,
+    );
   }
   const text = { a: "x" };
-  assert.equal(implies(conditionsIn(text), documentOf(text), { skipsText: true }), false);
+  assert.equal(
+    impliesPartialFilter(conditionsIn(text), documentOf(text), { skipsText: true }),
+    false,
+  );
 });

@@ -8,20 +8,24 @@ import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { conditionsOf } from "./conditions.ts";
 import type { Condition, Conditions } from "./conditions.ts";
-import type { TextRules } from "./field-bounds.ts";
-import { includesMissing, isPlain, keyRangesOf } from "./key-ranges.ts";
+import type { CollationRules } from "./field-bounds.ts";
+import { includesMissing, isCollationIndependent, keyRangesOf } from "./key-ranges.ts";
 
 const parsed = new WeakMap<BsonDocument, Conditions>();
 
 /** Returns true if the query provably implies the partial filter. If in doubt, it returns false. */
-export function implies(query: Conditions, partialFilter: BsonDocument, text: TextRules): boolean {
+export function impliesPartialFilter(
+  query: Conditions,
+  partialFilter: BsonDocument,
+  text: CollationRules,
+): boolean {
   const partial = getOrCreate(parsed, partialFilter, () => {
     return conditionsOf(compileFilter(partialFilter, { now: 0 }).node);
   });
   return impliesAll(query, partial, text);
 }
 
-function impliesAll(query: Conditions, partial: Conditions, text: TextRules): boolean {
+function impliesAll(query: Conditions, partial: Conditions, text: CollationRules): boolean {
   const isImplied = (wanted: Condition): boolean => {
     return query.all.some(({ path, node }) => {
       return path === wanted.path && impliesNode(node, wanted.node, text);
@@ -37,7 +41,7 @@ function impliesAll(query: Conditions, partial: Conditions, text: TextRules): bo
   );
 }
 
-function impliesNode(given: FilterNode, wanted: FilterNode, text: TextRules): boolean {
+function impliesNode(given: FilterNode, wanted: FilterNode, text: CollationRules): boolean {
   const branches = branchesOf(given);
   if (branches !== undefined) return branches.every((each) => impliesNode(each, wanted, text));
   const accepted = branchesOf(wanted);
@@ -51,7 +55,10 @@ function impliesNode(given: FilterNode, wanted: FilterNode, text: TextRules): bo
   // Under a collation, the implication for strings is only proven if they are identical.
   const isEquality = given.operator === "eq" && wanted.operator === "eq";
   const isCollated = text.skipsText === true || (text.collation !== undefined && !isEquality);
-  return (!isCollated || isPlain(given.value)) && isIn(given.value, given.operator, wanted);
+  return (
+    (!isCollated || isCollationIndependent(given.value)) &&
+    isIn(given.value, given.operator, wanted)
+  );
 }
 
 /** Returns the alternatives of an $or or $in, or undefined for other nodes. */

@@ -7,7 +7,7 @@ import { invertedKey, orderedKey } from "../../../bson/ordered-key.ts";
 import { BsonDate, BsonRegex, maxKey, minKey, undefinedValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
-import { intersection, inverted, joined, keyRangesOf } from "./key-ranges.ts";
+import { intersectKeyRanges, invertRanges, mergeRanges, keyRangesOf } from "./key-ranges.ts";
 import type { RowRange } from "../rows.ts";
 
 const isIn = (key: string, ranges: readonly RowRange[]): boolean => {
@@ -46,7 +46,7 @@ test("keyRangesOf() includes all matching values, and exact ranges include no ot
         const shown = `${operator} ${String(value)} for ${String(other)}`;
         if (isMatch) assert.ok(isFound, shown);
         else if (found.isExact) assert.ok(!isFound, shown);
-        const isInOther = isIn(invertedKey(orderedKey(other)), inverted(found.ranges));
+        const isInOther = isIn(invertedKey(orderedKey(other)), invertRanges(found.ranges));
         assert.equal(isInOther, isFound, `${shown} in the opposite order`);
         looked++;
       }
@@ -55,7 +55,7 @@ test("keyRangesOf() includes all matching values, and exact ranges include no ot
   assert.ok(looked > 1_000);
 });
 
-test("joined() and intersection() compute the union and the intersection of ranges", () => {
+test("mergeRanges() and intersectKeyRanges() compute the union and the intersection of ranges", () => {
   const letters = fc.string({ unit: fc.constantFrom("a", "b", "c"), minLength: 1, maxLength: 3 });
   const range = fc.tuple(letters, letters).map(([start, end]) => ({ start, end }));
   const ranges = fc.array(
@@ -63,16 +63,16 @@ test("joined() and intersection() compute the union and the intersection of rang
     { maxLength: 4 },
   );
   const property = fc.property(ranges, ranges, letters, (one, other, key) => {
-    const all = joined([...one, ...other]);
+    const all = mergeRanges([...one, ...other]);
     assert.equal(isIn(key, all), isIn(key, one) || isIn(key, other));
     for (const [at, { start }] of all.entries()) {
       assert.ok(at === 0 || (all[at - 1]?.end ?? "") < start);
     }
     const [a, b] = [one, other].map((each) => {
-      return { ranges: joined(each), arePoints: false, isExact: true };
+      return { ranges: mergeRanges(each), arePoints: false, isExact: true };
     });
     assert.ok(a && b);
-    assert.equal(isIn(key, intersection(a, b).ranges), isIn(key, one) && isIn(key, other));
+    assert.equal(isIn(key, intersectKeyRanges(a, b).ranges), isIn(key, one) && isIn(key, other));
   });
   fc.assert(property);
 });

@@ -58,12 +58,12 @@ const nanKey = orderedKey(Number.NaN);
 const allKeys: RowRange = { start: keyU8(1), end: keyU8(typeClasses.maxKey + 1) };
 
 /** Returns the smallest key that is greater than every key with the prefix `key`. */
-export function after(key: Key): Key {
+export function prefixEnd(key: Key): Key {
   return keyAfterPrefix(key) as Key;
 }
 
 function point(key: Key): RowRange {
-  return { start: key, end: after(key) };
+  return { start: key, end: prefixEnd(key) };
 }
 
 /**
@@ -117,7 +117,7 @@ function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | un
   };
   for (const value of values) {
     if (slowLength > SLOW_KEYS_LENGTH_MAX) return undefined;
-    if (!isPlain(value) && (skipsText || collation !== undefined)) {
+    if (!isCollationIndependent(value) && (skipsText || collation !== undefined)) {
       if (collation === undefined || typeof value !== "string") return undefined;
       // A collation key cannot be computed from a prefix of the string.
       if (value.length > FOLDED_LENGTH_MAX) return undefined;
@@ -141,7 +141,7 @@ function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | un
   }
   const ranges = [...keys].sort(compareKeys).map(point);
   if (arePoints) return { ranges, arePoints, isExact };
-  return { ranges: joined(ranges), arePoints, isExact: false };
+  return { ranges: mergeRanges(ranges), arePoints, isExact: false };
 }
 
 function unionOf(parts: readonly (KeyRanges | undefined)[]): KeyRanges | undefined {
@@ -151,7 +151,7 @@ function unionOf(parts: readonly (KeyRanges | undefined)[]): KeyRanges | undefin
   const arePoints = parts.every((part) => part.arePoints);
   const ranges = arePoints
     ? [...new Set(all.map(({ start }) => start))].sort(compareKeys).map(point)
-    : joined(all);
+    : mergeRanges(all);
   return { ranges, arePoints, isExact: parts.every(({ isExact }) => isExact) };
 }
 
@@ -166,7 +166,7 @@ function commonRanges(
   const known = parts.filter((part) => part !== undefined);
   const used = isScalar ? known : known.slice(0, 1);
   if (used.length === 0) return undefined;
-  const common = used.reduce(intersection);
+  const common = used.reduce(intersectKeyRanges);
   return used.length === parts.length ? common : { ...common, isExact: false };
 }
 
@@ -191,7 +191,7 @@ function negatedRanges(node: FilterNode, field: KeyField): KeyRanges | undefined
 }
 
 /** Sorts ranges and merges those that overlap or touch. */
-export function joined(ranges: readonly RowRange[]): readonly RowRange[] {
+export function mergeRanges(ranges: readonly RowRange[]): readonly RowRange[] {
   const result: RowRange[] = [];
   for (const range of ranges.toSorted((a, b) => compareKeys(a.start, b.start))) {
     const last = result.at(-1);
@@ -213,25 +213,25 @@ function rangeOf(
   const isEdge = typeClass === typeClasses.minKey || typeClass === typeClasses.maxKey;
   const isOrdered = !isArray(value) && !isEdge && typeClass !== typeClasses.undefined;
   // Index keys do not sort in collation order.
-  if (!isOrdered || (isCollated(field) && !isPlain(value))) return undefined;
+  if (!isOrdered || (isCollated(field) && !isCollationIndependent(value))) return undefined;
   const isInclusive = operator === "gte" || operator === "lte";
   if (value === null) return isInclusive ? pointsOf([null], field) : never;
   const key = orderedKey(value);
   if (key === nanKey) return isInclusive ? pointsOf([value], field) : never;
   const isNumber = typeClass === typeClasses.number;
-  const first = isNumber ? after(nanKey) : keyU8(typeClass);
+  const first = isNumber ? prefixEnd(nanKey) : keyU8(typeClass);
   const last = keyU8(typeClass + 1);
   const range = {
-    gt: { start: after(key), end: last },
+    gt: { start: prefixEnd(key), end: last },
     gte: { start: key, end: last },
     lt: { start: first, end: key },
-    lte: { start: first, end: after(key) },
+    lte: { start: first, end: prefixEnd(key) },
   }[operator];
   return { ranges: [range], arePoints: false, isExact: !isDocument(value) };
 }
 
 /** Returns whether the value compares the same way under every collation. */
-export function isPlain(value: BsonValue): boolean {
+export function isCollationIndependent(value: BsonValue): boolean {
   return typeof value !== "string" && !isArray(value) && !isDocument(value);
 }
 
@@ -275,7 +275,7 @@ function classRanges(classes: readonly number[], field: KeyField): KeyRanges | u
   const hasArrays = classes.includes(typeClasses.array) || classes.includes(typeClasses.undefined);
   if (hasArrays && field.isScalar !== true) return undefined;
   const ranges = classes.map((each) => point(keyU8(each)));
-  return { ranges: joined(ranges), arePoints: false, isExact: false };
+  return { ranges: mergeRanges(ranges), arePoints: false, isExact: false };
 }
 
 /** Whether missing values can be in the ranges. */
@@ -284,7 +284,7 @@ export function includesMissing({ ranges }: KeyRanges): boolean {
 }
 
 /** Intersects two sets of ranges. This is only valid for conditions that test the same value. */
-export function intersection(a: KeyRanges, b: KeyRanges): KeyRanges {
+export function intersectKeyRanges(a: KeyRanges, b: KeyRanges): KeyRanges {
   const ranges: RowRange[] = [];
   for (let inA = 0, inB = 0; ;) {
     const x = a.ranges[inA];
@@ -300,16 +300,20 @@ export function intersection(a: KeyRanges, b: KeyRanges): KeyRanges {
 }
 
 /** Converts ranges to the key encoding of a descending field. */
-export function inverted(ranges: readonly RowRange[]): readonly RowRange[] {
+export function invertRanges(ranges: readonly RowRange[]): readonly RowRange[] {
   return ranges
-    .map(({ start, end }) => ({ start: after(invertedKey(end)), end: after(invertedKey(start)) }))
+    .map(({ start, end }) => ({
+      start: prefixEnd(invertedKey(end)),
+      end: prefixEnd(invertedKey(start)),
+    }))
     .toReversed();
 }
 
 /**
- * Works like inverted(), but each point starts at its exact key, so more fields can be appended.
+ * Works like invertRanges(), but each point starts at its exact key, so more fields can be
+ * appended.
  */
-export function descending({ ranges, arePoints }: KeyRanges): readonly RowRange[] {
-  if (!arePoints) return inverted(ranges);
+export function toDescendingRanges({ ranges, arePoints }: KeyRanges): readonly RowRange[] {
+  if (!arePoints) return invertRanges(ranges);
   return ranges.map(({ start }) => point(invertedKey(start))).toReversed();
 }

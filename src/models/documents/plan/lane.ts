@@ -5,25 +5,31 @@ import { compareKeys } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { sortedInSteps } from "../../../mql/sorted-runs.ts";
 import type { Steps } from "../../../mql/steps.ts";
-import { documentsHead } from "../rows.ts";
-import { sortKeyIn } from "./entry-order.ts";
-import type { Entry, Reading } from "./read-entries.ts";
-import { entriesOf, hasSortKeys, HELD_ENTRIES_MAX, isInOrder, sortIn } from "./source.ts";
-import type { Source } from "./source.ts";
+import { documentRowPrefix } from "../rows.ts";
+import { documentSortKey } from "./entry-order.ts";
+import type { CandidateEntry, ReadContext } from "./read-entries.ts";
+import {
+  entriesOfSource,
+  hasSortKeys,
+  BUFFERED_ENTRIES_MAX,
+  isInSortOrder,
+  sortFieldsOfSource,
+} from "./source.ts";
+import type { CandidateSource } from "./source.ts";
 
 /** The number of sort keys that are computed before yielding to other work. */
 const STEP_ENTRIES = 128;
 
-export interface LaneOptions {
+export interface RaceLaneOptions {
   /** Whether the documents must be returned in sort order. */
   readonly isSorted: boolean;
   readonly hasLimit: boolean;
 }
 
-export class Lane {
-  readonly source: Source;
+export class RaceLane {
+  readonly source: CandidateSource;
   /** The entries that were read ahead and are not yet consumed. */
-  held = new Fifo<Entry>();
+  held = new Fifo<CandidateEntry>();
   /** The id keys that were still buffered when read-ahead reached the end of the source. */
   rest: ReadonlySet<Key> | undefined;
   isInOrder: boolean;
@@ -37,17 +43,21 @@ export class Lane {
   found = 0;
   /** The number of entries without a sort key. sortEntries() has to read their documents. */
   withoutSortKey = 0;
-  readonly #entries: Iterator<Entry | undefined>;
+  readonly #entries: Iterator<CandidateEntry | undefined>;
 
-  constructor(source: Source, reading: Reading, { isSorted, hasLimit }: LaneOptions) {
+  constructor(
+    source: CandidateSource,
+    reading: ReadContext,
+    { isSorted, hasLimit }: RaceLaneOptions,
+  ) {
     this.source = source;
-    this.isInOrder = !isSorted || isInOrder(source);
+    this.isInOrder = !isSorted || isInSortOrder(source);
     this.isSortable = !this.isInOrder && hasLimit && hasSortKeys(source);
-    this.#entries = entriesOf(source, reading, this.isSortable)[Symbol.iterator]();
+    this.#entries = entriesOfSource(source, reading, this.isSortable)[Symbol.iterator]();
   }
 
   get canReadAhead(): boolean {
-    return this.rest === undefined && this.held.size < HELD_ENTRIES_MAX;
+    return this.rest === undefined && this.held.size < BUFFERED_ENTRIES_MAX;
   }
 
   get promise(): number {
@@ -63,14 +73,14 @@ export class Lane {
   }
 
   /** Returns the next entry, undefined if a row was skipped, or null at the end of the source. */
-  draw(): Entry | undefined | null {
+  draw(): CandidateEntry | undefined | null {
     const held = this.held.shift();
     if (held !== undefined) return held;
     const step = this.#next();
     return step.done === true ? null : step.value;
   }
 
-  #next(): IteratorResult<Entry | undefined> {
+  #next(): IteratorResult<CandidateEntry | undefined> {
     const step = this.#entries.next();
     this.rows++;
     if (step.value !== undefined) this.found++;
@@ -79,21 +89,23 @@ export class Lane {
   }
 
   /** Sorts the buffered entries. Documents are read only for entries without a sort key. */
-  *sortEntries({ view, bucketId, counts }: Reading): Steps<never> {
+  *sortEntries({ view, bucketId, counts }: ReadContext): Steps<never> {
     this.isSortable = false;
-    const sort = sortIn(this.source) ?? [];
-    const head = documentsHead(bucketId);
-    const entries: Entry[] = [];
+    const sort = sortFieldsOfSource(this.source) ?? [];
+    const head = documentRowPrefix(bucketId);
+    const entries: CandidateEntry[] = [];
     for (const entry of this.held) {
       const { idKey } = entry;
       const row = entry.sortKey === undefined ? view.get(head + idKey) : undefined;
       if (row !== undefined) counts.documents++;
-      const sortKey = row === undefined ? (entry.sortKey ?? "") : sortKeyIn(asBuffer(row), sort);
+      const sortKey =
+        row === undefined ? (entry.sortKey ?? "") : documentSortKey(asBuffer(row), sort);
       if (sortKey === undefined) return;
       if (entries.push({ idKey, sortKey }) % STEP_ENTRIES === 0) yield undefined;
     }
     this.held = new Fifo();
-    const compare = (a: Entry, b: Entry): number => compareKeys(a.sortKey ?? "", b.sortKey ?? "");
+    const compare = (a: CandidateEntry, b: CandidateEntry): number =>
+      compareKeys(a.sortKey ?? "", b.sortKey ?? "");
     for (const entry of yield* sortedInSteps(entries, compare)) this.held.push(entry);
     this.isInOrder = true;
   }

@@ -13,39 +13,39 @@ import { computeWithPauses } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { IndexRules } from "../bucket-rules.ts";
 import { idKeyOf } from "../bucket-writer.ts";
-import { entriesHead } from "../rows.ts";
+import { indexEntryPrefix } from "../rows.ts";
 import { GeoKeys } from "../search/geo-keys.ts";
 import { nearestDocuments } from "../search/nearest-documents.ts";
 import type { NearSearch } from "../search/nearest-documents.ts";
-import { hasAllMatches } from "./access-path.ts";
-import type { Wanted } from "./access-path.ts";
+import { indexHasAllMatches } from "./access-path.ts";
+import type { QueryRequirements } from "./access-path.ts";
 import { STEP_ROWS } from "./race.ts";
-import type { Reading } from "./read-entries.ts";
+import type { ReadContext } from "./read-entries.ts";
 import { searchConditions } from "./search-paths.ts";
-import { entriesOf, LOOK_AHEAD_ENTRIES } from "./source.ts";
-import type { Source } from "./source.ts";
+import { entriesOfSource, LOOK_AHEAD_ENTRIES } from "./source.ts";
+import type { CandidateSource } from "./source.ts";
 
 export interface NearPlan {
   readonly kind: "near";
   readonly rules: IndexRules;
   readonly search: NearSearch;
   /** The candidate sources for the conditions other than $near. */
-  readonly others: readonly Source[];
+  readonly others: readonly CandidateSource[];
 }
 
-export interface NearHost extends Reading {
+export interface NearHost extends ReadContext {
   readonly filter: Filter;
   readonly examine: (idKey: Key) => Steps<Buffer>;
   /** Yields the matching documents of a source. */
-  readonly documentsOf: (source: Source) => Steps<Buffer>;
+  readonly documentsOf: (source: CandidateSource) => Steps<Buffer>;
   readonly sort: (documents: Steps<Buffer>) => Steps<Buffer>;
 }
 
 /** Plans a $near query. Returns undefined if there is no $near or no suitable index. */
 export function nearPlan(
   indexes: readonly IndexRules[],
-  wanted: Wanted,
-  sourcesOf: (others: Wanted) => readonly Source[],
+  wanted: QueryRequirements,
+  sourcesOf: (others: QueryRequirements) => readonly CandidateSource[],
 ): NearPlan | undefined {
   const { conditions } = wanted;
   const node = conditions.searches.find(
@@ -55,12 +55,12 @@ export function nearPlan(
   const near = parseNear(node.shape);
   const plans = indexes.flatMap((rules) => {
     const { search: keys, index } = rules;
-    if (!(keys instanceof GeoKeys) || !hasAllMatches(rules, wanted)) return [];
+    if (!(keys instanceof GeoKeys) || !indexHasAllMatches(rules, wanted)) return [];
     const field = keys.fields.find(({ path }) => path === node.path);
     const reach = field?.space.reachFrom(near.origin);
     if (field === undefined || reach === undefined) return [];
     const own = keys.headsFor(field, searchConditions(wanted));
-    const heads = own.map((head) => entriesHead(index.id) + head);
+    const heads = own.map((head) => indexEntryPrefix(index.id) + head);
     return { rules, search: { field, heads, near, reach } };
   });
   // Prefer an index with several key prefixes, since it also uses conditions on other fields.
@@ -83,9 +83,9 @@ export function* documentsByDistance(plan: NearPlan, host: NearHost): Steps<Buff
     if (!isMatch) credit += LOOK_AHEAD_ENTRIES;
   }
   const lanes = plan.others.map((source) => {
-    return { source, entries: entriesOf(source, host)[Symbol.iterator]() };
+    return { source, entries: entriesOfSource(source, host)[Symbol.iterator]() };
   });
-  let shortest: Source | undefined;
+  let shortest: CandidateSource | undefined;
   let last: Buffer | undefined;
   try {
     const scan = { ...host, examine, distanceOf: must(filter.distance) };

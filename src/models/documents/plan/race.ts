@@ -19,11 +19,11 @@
 import type { Key } from "../../../base/key.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { AccessPath } from "./access-path.ts";
-import { Lane } from "./lane.ts";
-import type { LaneOptions } from "./lane.ts";
-import type { Reading } from "./read-entries.ts";
-import { hasDoubles, LOOK_AHEAD_ENTRIES, mayBeShorter, SPARSE_ROWS_MAX } from "./source.ts";
-import type { Source } from "./source.ts";
+import { RaceLane } from "./lane.ts";
+import type { RaceLaneOptions } from "./lane.ts";
+import type { ReadContext } from "./read-entries.ts";
+import { mayRepeatDocuments, LOOK_AHEAD_ENTRIES, mayBeShorter, SPARSE_ROWS_MAX } from "./source.ts";
+import type { CandidateSource } from "./source.ts";
 
 /**
  * The number of entries read before yielding to other work. This takes well under a millisecond.
@@ -36,32 +36,32 @@ const LONGER_MAX = 3;
 /** After this many documents, the race stops switching sources and need not remember more ids. */
 const REMEMBERED_MAX = 200_000;
 
-export interface RacePlan extends LaneOptions {
+export interface RacePlan extends RaceLaneOptions {
   readonly kind: "race";
   /** The competing sources, the most promising first. */
-  readonly sources: readonly Source[];
+  readonly sources: readonly CandidateSource[];
   /** A fallback access path that yields all documents of the bucket in sort order. */
   readonly inOrder: AccessPath | undefined;
 }
 
-export interface RaceHost extends Reading {
+export interface RaceHost extends ReadContext {
   /** Yields the document if it matches, after any pauses that the filter needs. */
   readonly examine: (idKey: Key) => Steps<Buffer>;
   readonly sort: (documents: Steps<Buffer>) => Steps<Buffer>;
 }
 
-export class Race {
+export class SourceRace {
   readonly #plan: RacePlan;
   readonly #host: RaceHost;
-  readonly #lanes: readonly Lane[];
+  readonly #lanes: readonly RaceLane[];
   /** The fallback lane in sort order. It is never read ahead, because it has all documents. */
-  readonly #inOrder: Lane | undefined;
+  readonly #inOrder: RaceLane | undefined;
   /** The lanes whose read-ahead has reached the end, shortest first. */
-  readonly #ended: Lane[] = [];
+  readonly #ended: RaceLane[] = [];
   /** The documents that were examined, and whether they matched. */
   readonly #seen = new Map<Key, boolean>();
   /** The number of entries that may still be read before the race falls back to sorting. */
-  #patience = Number.POSITIVE_INFINITY;
+  #orderedReadBudget = Number.POSITIVE_INFINITY;
   #steps = 0;
   /** The number of read-ahead entries per source that non-matching documents have earned so far. */
   #credited = 0;
@@ -69,8 +69,8 @@ export class Race {
   constructor(plan: RacePlan, host: RaceHost) {
     this.#plan = plan;
     this.#host = host;
-    this.#lanes = plan.sources.map((source) => new Lane(source, host, plan));
-    this.#inOrder = plan.inOrder && new Lane({ kind: "path", path: plan.inOrder }, host, plan);
+    this.#lanes = plan.sources.map((source) => new RaceLane(source, host, plan));
+    this.#inOrder = plan.inOrder && new RaceLane({ kind: "path", path: plan.inOrder }, host, plan);
   }
 
   *documents(): Steps<Buffer> {
@@ -84,7 +84,7 @@ export class Race {
   }
 
   /** Returns the first source to end within `entries` entries, if any. It is used by explain. */
-  shortestWithin(entries: number): Source | undefined {
+  shortestWithin(entries: number): CandidateSource | undefined {
     try {
       this.#start(entries);
       return this.#ended[0]?.source;
@@ -102,7 +102,7 @@ export class Race {
 
   /** Yields matching documents. Returns false if it gives up on reading them in sort order. */
   *#read(needsOrder: boolean): Generator<Buffer | undefined, boolean> {
-    let lane: Lane | undefined;
+    let lane: RaceLane | undefined;
     for (let credit = 0; ;) {
       if (++this.#steps >= STEP_ROWS) {
         this.#steps = 0;
@@ -130,7 +130,7 @@ export class Race {
           isMatch ||= step !== undefined;
           yield step;
         }
-        if (!isSettled || hasDoubles(lane.source)) this.#seen.set(entry.idKey, isMatch);
+        if (!isSettled || mayRepeatDocuments(lane.source)) this.#seen.set(entry.idKey, isMatch);
         credit = isMatch ? 0 : LOOK_AHEAD_ENTRIES;
         this.#credited += credit;
       }
@@ -139,7 +139,7 @@ export class Race {
     }
   }
 
-  readonly #lagsBehind = (lane: Lane): boolean => {
+  readonly #lagsBehind = (lane: RaceLane): boolean => {
     return lane.found < this.#credited && lane.rows < SPARSE_ROWS_MAX && this.#isInRace(lane);
   };
 
@@ -147,9 +147,9 @@ export class Race {
    * Returns whether to sort a lane's entries now. An ordered source may reach the limit first, so
    * it is first allowed to examine as many documents as the sort would read.
    */
-  readonly #isWorthSorting = (lane: Lane): boolean => {
+  readonly #isWorthSorting = (lane: RaceLane): boolean => {
     if (!lane.isSortable) return false;
-    const isLastResort = this.#patience <= 0 || this.#bestLane(true) === undefined;
+    const isLastResort = this.#orderedReadBudget <= 0 || this.#bestLane(true) === undefined;
     return isLastResort || lane.withoutSortKey <= this.#seen.size;
   };
 
@@ -157,8 +157,8 @@ export class Race {
     return this.#ended.some(({ held }) => held.size === 0);
   }
 
-  #bestLane(needsOrder: boolean): Lane | undefined {
-    const isUsable = (lane: Lane): boolean => lane.isInOrder || !needsOrder;
+  #bestLane(needsOrder: boolean): RaceLane | undefined {
+    const isUsable = (lane: RaceLane): boolean => lane.isInOrder || !needsOrder;
     let best = this.#ended.find(isUsable);
     if (best !== undefined) return best;
     for (const lane of this.#lanes) {
@@ -167,8 +167,8 @@ export class Race {
     return best ?? (needsOrder ? this.#inOrder : undefined);
   }
 
-  #mayFindOrder(lane: Lane | undefined): boolean {
-    if (--this.#patience < 0) return false;
+  #mayFindOrder(lane: RaceLane | undefined): boolean {
+    if (--this.#orderedReadBudget < 0) return false;
     if (lane !== undefined) return true;
     return this.#lanes.some((each) => each.isSortable && this.#isInRace(each));
   }
@@ -191,7 +191,7 @@ export class Race {
     }
   }
 
-  #isInRace(lane: Lane): boolean {
+  #isInRace(lane: RaceLane): boolean {
     const [shortest] = this.#ended;
     if (shortest === undefined || !lane.canReadAhead) return lane.canReadAhead;
     if (lane.rows <= LONGER_MAX * shortest.rows + FIRST_ENTRIES) return true;
@@ -199,10 +199,10 @@ export class Race {
     return mayBeShorter(lane, shortest);
   }
 
-  #noteEnd(lane: Lane): void {
+  #noteEnd(lane: RaceLane): void {
     if (this.#ended.push(lane) > 1) return;
     // Reading twice the lane's entries costs about half as much as sorting its documents.
-    this.#patience = this.#plan.hasLimit ? 2 * lane.held.size : 0;
+    this.#orderedReadBudget = this.#plan.hasLimit ? 2 * lane.held.size : 0;
   }
 
   #close(): void {

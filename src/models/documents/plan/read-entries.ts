@@ -4,10 +4,10 @@ import { partitionPoint } from "../../../base/partition-point.ts";
 import { invertedKey } from "../../../bson/ordered-key.ts";
 import { endOfOrderedKey } from "../../../bson/split-key.ts";
 import type { RangeOptions, ReadView, Row } from "../../../store/base-tree.ts";
-import { documentsHead, entriesHead, HEAD_BYTES, idKeyAt } from "../rows.ts";
+import { documentRowPrefix, indexEntryPrefix, ROW_PREFIX_BYTES, idKeyOffset } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import type { AccessPath, EntryCheck } from "./access-path.ts";
-import { after } from "./key-ranges.ts";
+import { prefixEnd } from "./key-ranges.ts";
 
 /** Opening a new cursor costs about as much as reading this many rows. */
 const SEEK_ROWS = 8;
@@ -18,13 +18,13 @@ export interface ReadCounts {
   documents: number;
 }
 
-export interface Reading {
+export interface ReadContext {
   readonly view: ReadView;
   readonly bucketId: number;
   readonly counts: ReadCounts;
 }
 
-export interface Entry {
+export interface CandidateEntry {
   readonly idKey: Key;
   /**
    * A key that compares in sort order. It is undefined if not requested or a sort field is missing.
@@ -36,15 +36,21 @@ export interface Entry {
  * A stream of index entries with about one item per row read. An item is undefined if its row
  * yields no candidate, which lets the consumer count the work and decide when to pause.
  */
-export type Entries = Iterable<Entry | undefined>;
+export type CandidateEntries = Iterable<CandidateEntry | undefined>;
 
 /** Yields the entries of an access path. Set `hasSortKeys` if they will be merged or sorted. */
-export function* entriesOn(path: AccessPath, reading: Reading, hasSortKeys = false): Entries {
+export function* scanAccessPath(
+  path: AccessPath,
+  reading: ReadContext,
+  hasSortKeys = false,
+): CandidateEntries {
   const { rules, ranges, order, checks } = path;
-  const head = rules === undefined ? documentsHead(reading.bucketId) : entriesHead(rules.index.id);
+  const head =
+    rules === undefined ? documentRowPrefix(reading.bucketId) : indexEntryPrefix(rules.index.id);
   for (const { start, end } of order === "reverse" ? ranges.toReversed() : ranges) {
     const span = { start: head + start, end: head + end };
-    const rows = checks.length > 0 ? checkedRows(path, span, reading) : rowsIn(path, span, reading);
+    const rows =
+      checks.length > 0 ? checkedRows(path, span, reading) : rowsInRange(path, span, reading);
     let isEmpty = true;
     for (const row of rows) {
       isEmpty = false;
@@ -54,7 +60,7 @@ export function* entriesOn(path: AccessPath, reading: Reading, hasSortKeys = fal
         continue;
       }
       const [key] = row;
-      const idKey = key.slice(rules === undefined ? HEAD_BYTES : idKeyAt(key, row[1]));
+      const idKey = key.slice(rules === undefined ? ROW_PREFIX_BYTES : idKeyOffset(key, row[1]));
       yield { idKey, sortKey: hasSortKeys ? sortKeyOf(key, path) : undefined };
     }
     if (isEmpty && ranges.length > 1) yield undefined;
@@ -62,10 +68,10 @@ export function* entriesOn(path: AccessPath, reading: Reading, hasSortKeys = fal
 }
 
 /** Returns the rows in one range of an access path, without applying its entry checks. */
-export function rowsIn(
+export function rowsInRange(
   path: AccessPath,
   span: RowRange & Pick<RangeOptions, "where">,
-  { view }: Reading,
+  { view }: ReadContext,
 ): Iterable<Row> {
   if (path.rules !== undefined || path.pointFields === 0) {
     const { start, end, where } = span;
@@ -82,13 +88,13 @@ export function rowsIn(
 export function* checkedRows(
   path: AccessPath,
   span: RowRange,
-  reading: Reading,
+  reading: ReadContext,
 ): Generator<Row | undefined, void, Key | undefined> {
   const isReversed = path.order === "reverse";
   let { start, end } = span;
   seeking: while (start < end) {
     let skipped = 0;
-    for (const row of rowsIn(path, { start, end }, reading)) {
+    for (const row of rowsInRange(path, { start, end }, reading)) {
       reading.counts.keys++;
       if (row[0] < start || row[0] >= end) {
         if (++skipped === SEEK_ROWS) continue seeking;
@@ -108,7 +114,7 @@ export function* checkedRows(
 
 /** Returns true if the entry passes the checks, and otherwise the key to continue the scan from. */
 function check(row: Key, { fields, checks, order }: AccessPath): true | Key {
-  let from = HEAD_BYTES;
+  let from = ROW_PREFIX_BYTES;
   let at = 0;
   for (const each of checks) {
     for (; at < each.at; at++) from = endOfOrderedKey(row, from, fields[at]?.isDescending === true);
@@ -119,11 +125,11 @@ function check(row: Key, { fields, checks, order }: AccessPath): true | Key {
       if (each.test?.(isDescending ? invertedKey(key) : key) !== false) continue;
       // All entries with this value fail the test.
       const rejected = row.slice(0, from + key.length);
-      return order === "reverse" ? rejected : after(rejected);
+      return order === "reverse" ? rejected : prefixEnd(rejected);
     }
     const before = row.slice(0, from);
     if (order === "reverse") return before + (next?.end ?? "");
-    return next === undefined ? after(before) : before + next.start;
+    return next === undefined ? prefixEnd(before) : before + next.start;
   }
   return true;
 }
@@ -145,7 +151,7 @@ function nextRange(
 
 /** Returns the start offset of each field of an entry, followed by the end of the last field. */
 export function fieldStarts(row: Key, { fields }: AccessPath): readonly number[] {
-  const starts = [HEAD_BYTES];
+  const starts = [ROW_PREFIX_BYTES];
   for (const [at, { isDescending }] of fields.entries()) {
     starts.push(endOfOrderedKey(row, starts[at] as number, isDescending));
   }

@@ -5,7 +5,7 @@ import { documentsDatabase, numbered } from "../../../../test/support/documents-
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { BucketCatalog } from "../catalog.ts";
 import { choosePlan } from "./choose-plan.ts";
-import { documentsOf, idKeysOf } from "./scan.ts";
+import { executeReadPlan, idKeysOf } from "./scan.ts";
 
 test("scans pause and return each document once", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
@@ -23,7 +23,7 @@ test("scans pause and return each document once", async () => {
     const filter = compileFilter(documentOf(query), { now: 0 });
     const { read } = choosePlan({ bucket, filter: filter.node, collation: undefined });
     const counts = { keys: 0, documents: 0 };
-    const found = [...documentsOf(read, { view, bucketId: bucket.id, filter, counts })];
+    const found = [...executeReadPlan(read, { view, bucketId: bucket.id, filter, counts })];
     const rows = found.filter((each) => each !== undefined);
     assert.equal(new Set(rows.map((row) => row.toString("hex"))).size, rows.length);
     assert.equal(rows.length, expected);

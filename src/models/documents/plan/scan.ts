@@ -16,20 +16,20 @@ import {
 import type { Steps } from "../../../mql/steps.ts";
 import { viewForFilter } from "../query-views.ts";
 import type { FilteredRead } from "../query-views.ts";
-import { documentsHead } from "../rows.ts";
+import { documentRowPrefix } from "../rows.ts";
 import type { AccessPath } from "./access-path.ts";
 import { documentsByDistance } from "./near-plan.ts";
 import type { NearPlan } from "./near-plan.ts";
-import { Race, STEP_ROWS } from "./race.ts";
+import { SourceRace, STEP_ROWS } from "./race.ts";
 import type { RacePlan } from "./race.ts";
-import { rowsIn } from "./read-entries.ts";
-import type { Reading } from "./read-entries.ts";
-import { entriesOf, hasDoubles } from "./source.ts";
-import type { Source } from "./source.ts";
+import { rowsInRange } from "./read-entries.ts";
+import type { ReadContext } from "./read-entries.ts";
+import { entriesOfSource, mayRepeatDocuments } from "./source.ts";
+import type { CandidateSource } from "./source.ts";
 
 export type { ReadCounts } from "./read-entries.ts";
 
-export interface Scan extends Reading, FilteredRead {
+export interface Scan extends ReadContext, FilteredRead {
   /** Sorts documents. A sorted plan falls back to this if it gives up on index order. */
   readonly sort?: ((documents: Steps<Buffer>) => Steps<Buffer>) | undefined;
 }
@@ -37,48 +37,57 @@ export interface Scan extends Reading, FilteredRead {
 /** How a query reads: by id, from one source, from competing sources, or by distance. */
 export type ReadPlan =
   | { readonly kind: "document"; readonly idKey: Key }
-  | Source
+  | CandidateSource
   | RacePlan
   | NearPlan;
 
 /** Yields each document that matches the scan exactly once. */
-export function documentsOf(plan: ReadPlan, given: Scan): Steps<Buffer> {
-  const scan = asQuery(given);
-  if (plan.kind === "race") return raceOf(plan, scan).documents();
+export function executeReadPlan(plan: ReadPlan, given: Scan): Steps<Buffer> {
+  const scan = withFilterConflicts(given);
+  if (plan.kind === "race") return createRace(plan, scan).documents();
   if (plan.kind === "near") {
     return documentsByDistance(plan, {
       ...scan,
       filter: must(scan.filter),
       sort: must(scan.sort),
-      examine: (id) => examine(id, scan),
-      documentsOf: (source) => documentsOf(source, scan),
+      examine: (id) => fetchIfMatching(id, scan),
+      documentsOf: (source) => executeReadPlan(source, scan),
     });
   }
   if (plan.kind === "document") return oneDocument(plan.idKey, scan);
   if (plan.kind === "path" && plan.path.rules === undefined) {
     return throughDocuments(plan.path, scan);
   }
-  return documentsWith(idKeysOf(plan, scan), scan);
+  return documentsByIdKeys(idKeysOf(plan, scan), scan);
 }
 
 /**
  * Returns a scan whose reads, in a transaction, conflict only with writes of matching documents.
  */
-export function asQuery(scan: Scan): Scan {
+export function withFilterConflicts(scan: Scan): Scan {
   const view = viewForFilter(scan.view, scan);
   return view === scan.view ? scan : { ...scan, view };
 }
 
-export function raceOf(plan: RacePlan, scan: Scan): Race {
+export function createRace(plan: RacePlan, scan: Scan): SourceRace {
   const { view, bucketId, counts, sort = (documents) => documents } = scan;
-  return new Race(plan, { view, bucketId, counts, sort, examine: (id) => examine(id, scan) });
+  return new SourceRace(plan, {
+    view,
+    bucketId,
+    counts,
+    sort,
+    examine: (id) => fetchIfMatching(id, scan),
+  });
 }
 
 const none: Steps<Buffer> = [];
 
 /** Yields the document with this id key if it exists and matches the filter. */
-export function examine(idKey: Key, { view, bucketId, filter, counts }: Scan): Steps<Buffer> {
-  const value = view.get(documentsHead(bucketId) + idKey);
+export function fetchIfMatching(
+  idKey: Key,
+  { view, bucketId, filter, counts }: Scan,
+): Steps<Buffer> {
+  const value = view.get(documentRowPrefix(bucketId) + idKey);
   if (value === undefined) return none;
   counts.documents++;
   countWorkForBytes(value.length);
@@ -92,7 +101,7 @@ export function examine(idKey: Key, { view, bucketId, filter, counts }: Scan): S
 function* oneDocument(idKey: Key, scan: Scan): Steps<Buffer> {
   const { counts } = scan;
   const before = counts.documents;
-  const found = examine(idKey, scan);
+  const found = fetchIfMatching(idKey, scan);
   counts.keys += counts.documents - before;
   yield* found;
 }
@@ -102,7 +111,7 @@ function* ifMatching(document: Buffer, filter: Filter): Steps<Buffer> {
 }
 
 function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
-  const head = documentsHead(scan.bucketId);
+  const head = documentRowPrefix(scan.bucketId);
   const { filter, counts } = scan;
   let steps = 0;
   /** The result of where() for the row that the view has just returned. */
@@ -119,7 +128,7 @@ function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
   for (const { start, end } of path.order === "reverse" ? path.ranges.toReversed() : path.ranges) {
     if (++steps % STEP_ROWS === 0) yield undefined;
     const span = { start: head + start, end: head + end, where: filter && where };
-    for (const [, value] of rowsIn(path, span, scan)) {
+    for (const [, value] of rowsInRange(path, span, scan)) {
       if (outcome === undefined) where(value);
       const document = asBuffer(value);
       if (outcome === unfinished) outcome = yield* computeInSlices(must(filter).matches, document);
@@ -131,18 +140,18 @@ function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
 }
 
 /** Yields the documents that have these id keys and match the filter. */
-export function* documentsWith(ids: Steps<Key>, scan: Scan): Steps<Buffer> {
+export function* documentsByIdKeys(ids: Steps<Key>, scan: Scan): Steps<Buffer> {
   for (const idKey of ids) {
     if (idKey === undefined) yield undefined;
-    else yield* examine(idKey, scan);
+    else yield* fetchIfMatching(idKey, scan);
   }
 }
 
 /** Yields the distinct id keys of a source's candidates without reading any document. */
-export function* idKeysOf(source: Source, reading: Reading): Steps<Key> {
-  const seen = hasDoubles(source) ? new Set<Key>() : undefined;
+export function* idKeysOf(source: CandidateSource, reading: ReadContext): Steps<Key> {
+  const seen = mayRepeatDocuments(source) ? new Set<Key>() : undefined;
   let steps = 0;
-  for (const entry of entriesOf(source, reading)) {
+  for (const entry of entriesOfSource(source, reading)) {
     if (++steps % STEP_ROWS === 0) yield undefined;
     if (entry === undefined || seen?.has(entry.idKey) === true) continue;
     seen?.add(entry.idKey);

@@ -1,14 +1,19 @@
 /** Access paths through text and geo indexes, for $text, $geoWithin and $geoIntersects. */
 import type { IndexRules } from "../bucket-rules.ts";
 import type { SearchConditions } from "../search/entry-groups.ts";
-import { hasAllMatches } from "./access-path.ts";
-import type { AccessPath, Wanted } from "./access-path.ts";
+import { indexHasAllMatches } from "./access-path.ts";
+import type { AccessPath, QueryRequirements } from "./access-path.ts";
 
-export function searchPaths(indexes: readonly IndexRules[], wanted: Wanted): readonly AccessPath[] {
+export function searchPaths(
+  indexes: readonly IndexRules[],
+  wanted: QueryRequirements,
+): readonly AccessPath[] {
   if (wanted.conditions.searches.length === 0) return [];
   const conditions = searchConditions(wanted);
   return indexes.flatMap((rules) => {
-    const ranges = hasAllMatches(rules, wanted) ? rules.search?.rangesFor(conditions) : undefined;
+    const ranges = indexHasAllMatches(rules, wanted)
+      ? rules.search?.rangesFor(conditions)
+      : undefined;
     if (ranges === undefined) return [];
     return {
       rules,
@@ -28,7 +33,7 @@ export function searchPaths(indexes: readonly IndexRules[], wanted: Wanted): rea
   });
 }
 
-export function searchConditions({ conditions, collation }: Wanted): SearchConditions {
+export function searchConditions({ conditions, collation }: QueryRequirements): SearchConditions {
   const outer = conditions.all.filter(({ element }) => element === undefined);
   const conjuncts = [...conditions.searches, ...outer.map(({ node }) => node)];
   return { conjuncts, hasCollation: collation !== undefined };

@@ -7,13 +7,13 @@ import { Heap } from "../../../base/heap.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
 import type { IndexField } from "../bucket.ts";
 import type { AccessPath } from "./access-path.ts";
-import { entriesOn } from "./read-entries.ts";
-import type { Entries, Entry, Reading } from "./read-entries.ts";
+import { scanAccessPath } from "./read-entries.ts";
+import type { CandidateEntries, CandidateEntry, ReadContext } from "./read-entries.ts";
 
 /** The number of entries read ahead in each source for every non-matching document. */
 export const LOOK_AHEAD_ENTRIES = 6;
 /** The maximum number of entries that are buffered per source (about 20 MB). */
-export const HELD_ENTRIES_MAX = 100_000;
+export const BUFFERED_ENTRIES_MAX = 100_000;
 /** The maximum number of rows read ahead in a source whose checks reject most rows. */
 export const SPARSE_ROWS_MAX = 4_096;
 /** The number of index rows that are worth reading to avoid fetching one document. */
@@ -31,24 +31,25 @@ export function mayBeShorter({ rows, found }: Progress, ended: Progress): boolea
   return 2 * found < ended.found && rows < ended.rows + rowsMax;
 }
 
-export type Source =
+export type CandidateSource =
   | { readonly kind: "path"; readonly path: AccessPath }
   /** Concatenates the sources of the branches of an $or. */
-  | { readonly kind: "union"; readonly parts: readonly Source[] }
+  | { readonly kind: "union"; readonly parts: readonly CandidateSource[] }
   /** Merges access paths that are each in sort order. */
   | { readonly kind: "merge"; readonly paths: readonly AccessPath[] }
   /** Uses the shortest of several sources for one branch. The most promising is listed first. */
-  | { readonly kind: "shortest"; readonly parts: readonly Source[] };
+  | { readonly kind: "shortest"; readonly parts: readonly CandidateSource[] };
 
 /** Returns whether the source yields its entries in sort order. */
-export function isInOrder(source: Source): boolean {
+export function isInSortOrder(source: CandidateSource): boolean {
   return source.kind === "merge" || (source.kind === "path" && source.path.order !== undefined);
 }
 
 /** Returns the sort fields if at least some entries of the source contain them. */
-export function sortIn(source: Source): readonly SortField[] | undefined {
+export function sortFieldsOfSource(source: CandidateSource): readonly SortField[] | undefined {
   if (source.kind === "path") return sortOf(source.path);
-  const all = source.kind === "merge" ? source.paths.map(sortOf) : source.parts.map(sortIn);
+  const all =
+    source.kind === "merge" ? source.paths.map(sortOf) : source.parts.map(sortFieldsOfSource);
   return all.find((sort) => sort !== undefined);
 }
 
@@ -59,31 +60,35 @@ function sortOf({ sortParts, fields }: AccessPath): readonly SortField[] | undef
   });
 }
 
-export function hasSortKeys(source: Source): boolean {
-  return sortIn(source) !== undefined;
+export function hasSortKeys(source: CandidateSource): boolean {
+  return sortFieldsOfSource(source) !== undefined;
 }
 
 /** Returns whether all candidates of the source are known to match the filter. */
-export function isCovered(source: Source): boolean {
+export function isCovered(source: CandidateSource): boolean {
   if (source.kind === "path") return source.path.isCovered;
   if (source.kind === "merge") return source.paths.every((path) => path.isCovered);
   return source.parts.every(isCovered);
 }
 
-export function hasDoubles(source: Source): boolean {
+export function mayRepeatDocuments(source: CandidateSource): boolean {
   return source.kind !== "path" || source.path.hasDoubles;
 }
 
-export function entriesOf(source: Source, reading: Reading, withSortKeys = false): Entries {
-  if (source.kind === "path") return entriesOn(source.path, reading, withSortKeys);
+export function entriesOfSource(
+  source: CandidateSource,
+  reading: ReadContext,
+  withSortKeys = false,
+): CandidateEntries {
+  if (source.kind === "path") return scanAccessPath(source.path, reading, withSortKeys);
   if (source.kind === "merge") {
-    return merged(source.paths.map((path) => entriesOn(path, reading, true)));
+    return merged(source.paths.map((path) => scanAccessPath(path, reading, true)));
   }
-  const parts = source.parts.map((part) => entriesOf(part, reading, withSortKeys));
+  const parts = source.parts.map((part) => entriesOfSource(part, reading, withSortKeys));
   return source.kind === "union" ? chained(parts) : shortestOf(parts);
 }
 
-function* chained(parts: readonly Entries[]): Entries {
+function* chained(parts: readonly CandidateEntries[]): CandidateEntries {
   for (const part of parts) {
     yield* part;
     yield undefined;
@@ -91,17 +96,17 @@ function* chained(parts: readonly Entries[]): Entries {
 }
 
 interface MergedPart {
-  readonly rest: Iterator<Entry | undefined>;
+  readonly rest: Iterator<CandidateEntry | undefined>;
   readonly place: number;
-  readonly entry: Entry;
+  readonly entry: CandidateEntry;
 }
 
-function* merged(parts: readonly Entries[]): Entries {
+function* merged(parts: readonly CandidateEntries[]): CandidateEntries {
   const iterators = parts.map((part) => part[Symbol.iterator]());
   const heap = new Heap<MergedPart>(({ entry: a, place }, { entry: b, place: other }) => {
     return a.sortKey === b.sortKey ? place < other : (a.sortKey ?? "") < (b.sortKey ?? "");
   });
-  function* advance(rest: Iterator<Entry | undefined>, place: number): Entries {
+  function* advance(rest: Iterator<CandidateEntry | undefined>, place: number): CandidateEntries {
     for (let step = rest.next(); step.done !== true; step = rest.next()) {
       if (step.value !== undefined) return heap.push({ rest, place, entry: step.value });
       yield undefined;
@@ -125,14 +130,14 @@ function* merged(parts: readonly Entries[]): Entries {
  * Yields the entries of the shortest part. Until a part ends, it yields a few entries from the part
  * with the fewest so far, so that a query with a limit need not wait for a long race.
  */
-function* shortestOf(parts: readonly Entries[]): Entries {
+function* shortestOf(parts: readonly CandidateEntries[]): CandidateEntries {
   const racing = parts.map((part) => {
-    return { rest: part[Symbol.iterator](), held: new Fifo<Entry>(), rows: 0, found: 0 };
+    return { rest: part[Symbol.iterator](), held: new Fifo<CandidateEntry>(), rows: 0, found: 0 };
   });
   let [winner] = racing;
   let hasEnded = false;
   try {
-    for (let round = 1; round <= HELD_ENTRIES_MAX; round++) {
+    for (let round = 1; round <= BUFFERED_ENTRIES_MAX; round++) {
       let isOpen = false;
       for (const part of racing) {
         if (hasEnded && winner !== undefined && !mayBeShorter(part, winner)) continue;

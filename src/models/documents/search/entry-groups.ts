@@ -17,7 +17,7 @@ import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts
 import type { BsonValue } from "../../../bson/types.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 
-export const ALL_GROUP: Key = "\x00";
+export const ALL_DOCUMENTS_GROUP: Key = "\x00";
 const IRREGULAR_GROUP: Key = "\x01";
 const HASHED_GROUP: Key = "\x02";
 
@@ -40,7 +40,7 @@ export class EntryGroups {
   }
 
   groupOf(document: Buffer): Key {
-    if (this.#names.length === 0) return ALL_GROUP;
+    if (this.#names.length === 0) return ALL_DOCUMENTS_GROUP;
     const keys = this.#names.map((names) => keyAt(document, names));
     return keys.includes(undefined) ? IRREGULAR_GROUP : hashedGroup(keys.join(""));
   }
@@ -49,7 +49,7 @@ export class EntryGroups {
    * Returns the groups that can contain matches, or undefined if the conditions do not limit them.
    */
   groupsFor(conditions: SearchConditions): readonly Key[] | undefined {
-    if (this.#paths.length === 0) return [ALL_GROUP];
+    if (this.#paths.length === 0) return [ALL_DOCUMENTS_GROUP];
     let keys: readonly Key[] = [""];
     for (const path of this.#paths) {
       const values = valuesFor(path, conditions);

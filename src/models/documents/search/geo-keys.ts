@@ -4,7 +4,8 @@
  *   number of the geo field u8, group (entry-groups.ts), cell id u64, 01 if the document has
  *   several cells in this field and otherwise 00
  *
- * In a compound index, each cell is stored both in the document's group and in `ALL_GROUP`.
+ * In a compound index, each cell is stored both in the document's group and in
+ * `ALL_DOCUMENTS_GROUP`.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32, keyU8 } from "../../../base/key.ts";
@@ -19,10 +20,10 @@ import { PlaneCells } from "../../../mql/filter/geo/plane-cells.ts";
 import { SphereCells } from "../../../mql/filter/geo/sphere-cells.ts";
 import { loadS2 } from "../../../mql/filter/search-packages.ts";
 import type { Index } from "../bucket.ts";
-import { PlaceCheck } from "../place-check.ts";
+import { GeoFieldValidator } from "../place-check.ts";
 import type { RowRange } from "../rows.ts";
 import { geoIndexesOf, planeInterval } from "../search-definition.ts";
-import { ALL_GROUP, EntryGroups } from "./entry-groups.ts";
+import { ALL_DOCUMENTS_GROUP, EntryGroups } from "./entry-groups.ts";
 import type { SearchConditions } from "./entry-groups.ts";
 import { sameFieldsTest } from "./same-fields.ts";
 
@@ -33,7 +34,7 @@ import { sameFieldsTest } from "./same-fields.ts";
 const SHAPE_CELLS_MAX = 160;
 const LEAF_LEVEL = 30;
 
-export const SEVERAL_CELLS: Key = "\x01";
+export const MULTI_CELL_MARKER: Key = "\x01";
 const ONE_CELL: Key = "\x00";
 
 export interface GeoField {
@@ -48,7 +49,7 @@ export class GeoKeys {
   readonly fields: readonly GeoField[];
   readonly hasSameSource: (a: Buffer, b: Buffer) => boolean;
   readonly #groups: EntryGroups;
-  readonly #checks: readonly PlaceCheck[];
+  readonly #checks: readonly GeoFieldValidator[];
 
   constructor(index: Index) {
     const fields = geoIndexesOf(index);
@@ -58,7 +59,7 @@ export class GeoKeys {
     });
     const prefix = fields[0]?.prefix ?? [];
     this.#groups = new EntryGroups(prefix);
-    this.#checks = PlaceCheck.of([index]);
+    this.#checks = GeoFieldValidator.of([index]);
     this.hasSameSource = sameFieldsTest([...prefix, ...fields.map(({ path }) => path)]);
   }
 
@@ -68,9 +69,9 @@ export class GeoKeys {
     for (const field of this.fields) {
       const cells = cellsOf(document, field);
       for (const cell of cells) {
-        const end = cellKey(cell) + (cells.length > 1 ? SEVERAL_CELLS : ONE_CELL);
-        keys.push(field.head + ALL_GROUP + end);
-        if (group !== ALL_GROUP) keys.push(field.head + group + end);
+        const end = cellKey(cell) + (cells.length > 1 ? MULTI_CELL_MARKER : ONE_CELL);
+        keys.push(field.head + ALL_DOCUMENTS_GROUP + end);
+        if (group !== ALL_DOCUMENTS_GROUP) keys.push(field.head + group + end);
       }
     }
     return keys;
@@ -82,7 +83,7 @@ export class GeoKeys {
 
   /** Returns the key prefixes that a search on this geo field must read. */
   headsFor({ head }: GeoField, conditions: SearchConditions): readonly Key[] {
-    const groups = this.#groups.groupsFor(conditions) ?? [ALL_GROUP];
+    const groups = this.#groups.groupsFor(conditions) ?? [ALL_DOCUMENTS_GROUP];
     return groups.map((group) => head + group).sort();
   }
 
@@ -122,7 +123,7 @@ function cellsOf(document: Buffer, { space, placesOf }: GeoField): readonly Cell
     const own = space.cellsOf(place);
     for (const cell of own) cells.add(cell);
     count += own.length;
-    shapeCells += own.filter((cell) => !isLeaf(cell)).length;
+    shapeCells += own.filter((cell) => !isLeafCell(cell)).length;
     if (count > CELLS_MAX || shapeCells > SHAPE_CELLS_MAX) return space.roots;
   }
   return [...cells];
@@ -133,17 +134,17 @@ export function cellKey(cell: CellId): Key {
 }
 
 /** Returns the key range of the cell itself, excluding its descendants. */
-export function ownRange(cell: CellId): RowRange {
+export function cellKeyRange(cell: CellId): RowRange {
   return { start: cellKey(cell), end: cellKey(cell + 1n) };
 }
 
 /** Returns the key range of a cell and all its descendants. */
-export function innerRange(cell: CellId): RowRange {
+export function cellSubtreeRange(cell: CellId): RowRange {
   const { cellid } = loadS2();
   return { start: cellKey(cellid.rangeMin(cell)), end: cellKey(cellid.rangeMax(cell) + 1n) };
 }
 
-export function isLeaf(cell: CellId): boolean {
+export function isLeafCell(cell: CellId): boolean {
   return loadS2().cellid.level(cell) === LEAF_LEVEL;
 }
 
@@ -156,7 +157,7 @@ function overlappingRanges(cells: readonly CellId[], space: CellSpace): readonly
     const last = Math.min(cellid.level(cell) - 1, space.shapeLevelMax);
     for (let level = 0; level <= last; level++) larger.add(cellid.parent(cell, level));
   }
-  const ranges = [...Array.from(cells, innerRange), ...Array.from(larger, ownRange)];
+  const ranges = [...Array.from(cells, cellSubtreeRange), ...Array.from(larger, cellKeyRange)];
   const joined: RowRange[] = [];
   for (const range of ranges.sort((a, b) => (a.start < b.start ? -1 : 1))) {
     const last = joined.at(-1);

@@ -16,9 +16,9 @@ import { computeWithPauses } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { documentAt } from "../bucket-writer.ts";
-import { idKeyAt } from "../rows.ts";
+import { idKeyOffset } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
-import { innerRange, isLeaf, ownRange, SEVERAL_CELLS } from "./geo-keys.ts";
+import { cellSubtreeRange, isLeafCell, cellKeyRange, MULTI_CELL_MARKER } from "./geo-keys.ts";
 import type { GeoField } from "./geo-keys.ts";
 
 /** A cell with more entries than this is split into its children. */
@@ -90,14 +90,14 @@ class NearReader {
     const read = ({ start, end }: RowRange, limit?: number): Iterable<Row> => {
       return this.#scan.view.range(head + start, head + end, limit ? { limit } : {});
     };
-    let rows: Iterable<Row> = Array.from(read(innerRange(cell), CELL_ENTRIES_MAX + 1));
+    let rows: Iterable<Row> = Array.from(read(cellSubtreeRange(cell), CELL_ENTRIES_MAX + 1));
     if ((rows as readonly Row[]).length > CELL_ENTRIES_MAX) {
-      if (!isLeaf(cell)) for (const child of cellid.children(cell)) this.#addCell(head, child);
-      rows = read(ownRange(cell));
+      if (!isLeafCell(cell)) for (const child of cellid.children(cell)) this.#addCell(head, child);
+      rows = read(cellKeyRange(cell));
     }
     for (const [row, value] of rows) {
       this.#scan.counts.keys++;
-      yield* this.#addDocument(row, idKeyAt(row, value));
+      yield* this.#addDocument(row, idKeyOffset(row, value));
       yield undefined;
     }
     yield undefined;
@@ -106,7 +106,7 @@ class NearReader {
   *#addDocument(row: Key, idAt: number): Steps<never> {
     const { examine, distanceOf } = this.#scan;
     const key = row.slice(idAt);
-    if (row[idAt - 1] === SEVERAL_CELLS) {
+    if (row[idAt - 1] === MULTI_CELL_MARKER) {
       if (this.#seen.has(key)) return;
       this.#seen.add(key);
     }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { keyToBytes } from "../../../base/key.ts";
 import { documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
 import type { Index } from "../bucket.ts";
-import { storedDefinition } from "../text-definition.ts";
+import { normalizeIndexDefinition } from "../text-definition.ts";
 import { searchKeysOf } from "./search-keys.ts";
 import type { SearchKeys } from "./search-keys.ts";
 import { TERMS_MAX } from "./text-keys.ts";
@@ -11,7 +11,7 @@ import { TERMS_MAX } from "./text-keys.ts";
 type Fields = Record<string, unknown>;
 
 function keysFor(key: Fields): SearchKeys {
-  const index = storedDefinition({ key: documentOf(key), others: undefined });
+  const index = normalizeIndexDefinition({ key: documentOf(key), others: undefined });
   return searchKeysOf(index as Index) as SearchKeys;
 }
 

@@ -11,10 +11,10 @@ import { keyBytes } from "../../../base/key.ts";
 import type { TextIndex } from "../../../mql/filter/text/text-index.ts";
 import { compileTextSearch } from "../../../mql/filter/text/text-search.ts";
 import type { Index } from "../bucket.ts";
-import { rangeOf } from "../rows.ts";
+import { rowRangeOfPrefix } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import { textIndexOf } from "../search-definition.ts";
-import { givenWeights } from "../text-definition.ts";
+import { textWeightsOf } from "../text-definition.ts";
 import { EntryGroups } from "./entry-groups.ts";
 import type { SearchConditions } from "./entry-groups.ts";
 import { sameFieldsTest } from "./same-fields.ts";
@@ -37,7 +37,7 @@ export class TextKeys {
     const { prefix } = this.#texts;
     this.#groups = new EntryGroups(prefix);
     const languageField = String(index.others?.get("language_override") ?? "language");
-    const paths = [...givenWeights(index.others).keys(), ...prefix, languageField];
+    const paths = [...textWeightsOf(index.others).keys(), ...prefix, languageField];
     this.hasSameSource = sameFieldsTest(paths);
   }
 
@@ -59,7 +59,7 @@ export class TextKeys {
     return groups
       .flatMap((group) => keys.map((key) => group + key))
       .sort()
-      .map(rangeOf);
+      .map(rowRangeOfPrefix);
   }
 }
 

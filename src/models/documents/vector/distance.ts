@@ -13,20 +13,23 @@ export type VectorDistance = (typeof vectorDistances)[number];
  * Returns the vector in the form that is stored and compared. With cosine distance it is
  * normalized, and a zero vector yields undefined.
  */
-export function prepared(distance: VectorDistance, vector: Float32Array): Float32Array | undefined {
+export function prepareVector(
+  distance: VectorDistance,
+  vector: Float32Array,
+): Float32Array | undefined {
   if (distance !== "cosine") return vector;
   const length = Math.sqrt(dot(vector, vector, 0));
   return length > 0 ? vector.map((value) => value / length) : undefined;
 }
 
 /** Scores `vector` against the vector that starts at offset `at` in `others`. */
-export type Score = (vector: Float32Array, others: Float32Array, at: number) => number;
+export type ScoreFunction = (vector: Float32Array, others: Float32Array, at: number) => number;
 
 /**
- * The score functions for vectors from prepared(). They round to float32, the precision of the
+ * The score functions for vectors from prepareVector(). They round to float32, the precision of the
  * vectors, so that equal vectors score 1.
  */
-export const scores: Readonly<Record<VectorDistance, Score>> = {
+export const scoreFunctions: Readonly<Record<VectorDistance, ScoreFunction>> = {
   cosine: (a, b, at) => Math.fround(Math.min(Math.max((1 + dot(a, b, at)) / 2, 0), 1)),
   dot_product: (a, b, at) => Math.fround((1 + dot(a, b, at)) / 2),
   euclidean: (a, b, at) => Math.fround(1 / (1 + squaredDistance(a, b, at))),

@@ -10,7 +10,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
 import type { VectorDistance } from "./distance.ts";
-import { DIMENSIONS_MAX, searchIndexOf, vectorIndexRequest } from "./vector-index.ts";
+import { DIMENSIONS_MAX, searchIndexNameOf, vectorIndexRequest } from "./vector-index.ts";
 
 /** The maximum number of filter fields that get an index, since a bucket has at most 64 indexes. */
 const FILTER_INDEXES_MAX = 8;
@@ -88,9 +88,9 @@ export function searchIndexesIn<Part extends { readonly others?: BsonDocument | 
   indexes: readonly Part[],
 ): readonly SearchIndex<Part>[] {
   return indexes.flatMap((index) => {
-    const name = searchIndexOf(index);
+    const name = searchIndexNameOf(index);
     const definition = index.others?.get("definition");
     if (name === undefined || !isDocument(definition)) return [];
-    return { name, definition, parts: indexes.filter((each) => searchIndexOf(each) === name) };
+    return { name, definition, parts: indexes.filter((each) => searchIndexNameOf(each) === name) };
   });
 }

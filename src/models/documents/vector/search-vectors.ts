@@ -20,14 +20,14 @@ import type { Steps, Pausable } from "../../../mql/steps.ts";
 import { decodeFloat32s } from "../../../mql/vector-value.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { documentAt, idKeyOf } from "../bucket-writer.ts";
-import { figuresOf } from "../figures.ts";
-import { documentsOf, examine, idKeysOf } from "../plan/scan.ts";
+import { readBucketTotals } from "../figures.ts";
+import { executeReadPlan, fetchIfMatching, idKeysOf } from "../plan/scan.ts";
 import type { ReadPlan, Scan } from "../plan/scan.ts";
-import type { Source } from "../plan/source.ts";
-import { HEAD_BYTES, rangeOf, vectorsHead } from "../rows.ts";
-import { scores } from "./distance.ts";
+import type { CandidateSource } from "../plan/source.ts";
+import { ROW_PREFIX_BYTES, rowRangeOfPrefix, vectorRowPrefix } from "../rows.ts";
+import { scoreFunctions } from "./distance.ts";
 import type { VectorBlock } from "./vector-image.ts";
-import { vectorIn } from "./vector-index.ts";
+import { extractVector } from "./vector-index.ts";
 import type { VectorDefinition } from "./vector-index.ts";
 
 /** The number of vectors that are compared before yielding to other work. */
@@ -86,7 +86,7 @@ function* bestIds(view: ReadView, search: VectorSearch): Generator<undefined, Re
   const byFilter = new FilterSearch(view, search);
   try {
     const limit = CANDIDATES_MIN + CANDIDATES_PER_RESULT * count;
-    const vectors = figuresOf(view, search.bucketId).documents;
+    const vectors = readBucketTotals(view, search.bucketId).documents;
     const patience = readsAll(search.plan) ? 0 : vectors * (blocks ? 1 : costs.scannedRow);
     while (byFilter.cost < patience) {
       if (byFilter.steps.next().done === true) return byFilter.best.inOrder();
@@ -109,7 +109,7 @@ function* mostSimilar(
   search: VectorSearch,
   count: number,
 ): Generator<undefined, Results> {
-  const best = new Best<Key>(count);
+  const best = new TopScores<Key>(count);
   yield* compare(view, search, (score, idKey) => best.add(score, idKey));
   return best.inOrder();
 }
@@ -133,7 +133,7 @@ function scanOf(view: ReadView, { bucketId, filter, counts }: VectorSearch): Sca
 
 function* matches(idKey: Key, scan: Scan): Generator<undefined, boolean> {
   let isMatch = false;
-  for (const step of examine(idKey, scan)) {
+  for (const step of fetchIfMatching(idKey, scan)) {
     if (step === undefined) yield undefined;
     else isMatch = true;
   }
@@ -147,7 +147,7 @@ function readsAll(plan: ReadPlan): boolean {
 
 /** Implements pre-filtering: it scores only the candidates of the filter's plan. */
 class FilterSearch {
-  readonly best: Best<Key>;
+  readonly best: TopScores<Key>;
   readonly steps: Pausable<void>;
   /** The cost spent so far, in the units of `costs`. */
   cost = 0;
@@ -155,7 +155,7 @@ class FilterSearch {
   readonly #scan: Scan;
 
   constructor(view: ReadView, search: VectorSearch) {
-    this.best = new Best(search.count);
+    this.best = new TopScores(search.count);
     this.#search = search;
     this.#scan = scanOf(view, search);
     const { plan, hasRows } = search;
@@ -164,7 +164,7 @@ class FilterSearch {
   }
 
   /** Scores each candidate first, and reads its document only if the score is high enough. */
-  *#byIds(source: Source): Pausable<void> {
+  *#byIds(source: CandidateSource): Pausable<void> {
     for (const idKey of idKeysOf(source, this.#scan)) {
       this.cost += costs.row;
       const score = idKey === undefined ? undefined : this.#scoreOf(this.#rowOf(idKey));
@@ -179,11 +179,13 @@ class FilterSearch {
   *#byDocuments(): Pausable<void> {
     const { plan, hasRows, definition } = this.#search;
     const lenient = { ...definition, skipsInvalid: true };
-    for (const document of documentsOf(plan, this.#scan)) {
+    for (const document of executeReadPlan(plan, this.#scan)) {
       this.cost += costs.document;
       if (document !== undefined) {
         const idKey = idKeyOf(document);
-        const score = this.#scoreOf(hasRows ? this.#rowOf(idKey) : vectorIn(document, lenient));
+        const score = this.#scoreOf(
+          hasRows ? this.#rowOf(idKey) : extractVector(document, lenient),
+        );
         if (score !== undefined) this.best.add(score, idKey);
       }
       yield undefined;
@@ -191,7 +193,7 @@ class FilterSearch {
   }
 
   #rowOf(idKey: Key): Float32Array | undefined {
-    const row = this.#scan.view.get(vectorsHead(this.#search.indexId) + idKey);
+    const row = this.#scan.view.get(vectorRowPrefix(this.#search.indexId) + idKey);
     return row && decodeFloat32s(row);
   }
 
@@ -200,7 +202,7 @@ class FilterSearch {
     if (other === undefined) return undefined;
     const { definition, vector, scoreMin, counts } = this.#search;
     counts.keys++;
-    const score = scores[definition.distance](vector, other, 0);
+    const score = scoreFunctions[definition.distance](vector, other, 0);
     return score >= scoreMin && this.best.takes(score) ? score : undefined;
   }
 }
@@ -216,7 +218,7 @@ function* compareBlocks(
   { definition: { distance }, vector, scoreMin, counts }: VectorSearch,
   take: Take,
 ): Steps<never> {
-  const scoreOf = scores[distance];
+  const scoreOf = scoreFunctions[distance];
   const { length } = vector;
   for (const { vectors, idKeys } of blocks) {
     for (let at = 0; at < idKeys.length; at++) {
@@ -235,8 +237,8 @@ function* compareRows(
   { indexId, definition: { distance }, vector, scoreMin, counts }: VectorSearch,
   take: Take,
 ): Steps<never> {
-  const { start, end } = rangeOf(vectorsHead(indexId));
-  const scoreOf = scores[distance];
+  const { start, end } = rowRangeOfPrefix(vectorRowPrefix(indexId));
+  const scoreOf = scoreFunctions[distance];
   // Each row is copied here, because a Float32Array needs aligned memory.
   const other = new Float32Array(vector.length);
   const bytes = new Uint8Array(other.buffer);
@@ -245,7 +247,7 @@ function* compareRows(
     bytes.set(value);
     counts.keys++;
     const score = scoreOf(vector, other, 0);
-    if (score >= scoreMin) take(score, row.slice(HEAD_BYTES));
+    if (score >= scoreMin) take(score, row.slice(ROW_PREFIX_BYTES));
     if (++compared % STEP_VECTORS === 0) yield undefined;
   }
 }
@@ -256,7 +258,7 @@ interface Scored<T> {
 }
 
 /** Collects the `count` items with the highest scores. */
-export class Best<T> {
+export class TopScores<T> {
   /** A min-heap, so the lowest score is at the top. */
   readonly #heap = new Heap<Scored<T>>((a, b) => a.score < b.score);
   readonly #count: number;

@@ -4,7 +4,7 @@ import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import { Binary } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { vectorIn, vectorIndexOf, vectorIndexRequest } from "./vector-index.ts";
+import { extractVector, vectorIndexOf, vectorIndexRequest } from "./vector-index.ts";
 
 const definition = { name: "v", field: "a.e", dimensions: 2, distance: "euclidean" } as const;
 
@@ -14,20 +14,20 @@ test("vectorIndexOf() is the inverse of vectorIndexRequest()", () => {
   assert.throws(() => vectorIndexRequest({ ...definition, dimensions: 100_000 }), /at most 16384/);
 });
 
-test("vectorIn() reads arrays of any numbers, and packed vectors", () => {
+test("extractVector() reads arrays of any numbers, and packed vectors", () => {
   const read = (text: string) => {
-    return vectorIn(encodeDocument(parseExtendedDocument(text)), definition);
+    return extractVector(encodeDocument(parseExtendedDocument(text)), definition);
   };
   assert.deepEqual(read('{"a": {"e": [1, 2.5]}}'), Float32Array.of(1, 2.5));
   assert.deepEqual(read('{"a": {"e": [{"$numberLong": "3"}, 4.0]}}'), Float32Array.of(3, 4));
   const packed = Buffer.concat([Buffer.from([0x27, 0]), Buffer.from(Float32Array.of(5, 6).buffer)]);
   const inner = new Map<string, BsonValue>([["e", new Binary(9, packed)]]);
   const document = encodeDocument(new Map([["a", inner]]));
-  assert.deepEqual(vectorIn(document, definition), Float32Array.of(5, 6));
+  assert.deepEqual(extractVector(document, definition), Float32Array.of(5, 6));
   for (const none of ["{}", '{"a": 1}', '{"a": {"e": null}}']) assert.equal(read(none), undefined);
 });
 
-test("vectorIn() rejects values that are not valid vectors", () => {
+test("extractVector() rejects values that are not valid vectors", () => {
   const cases: readonly (readonly [value: string, message: RegExp])[] = [
     ['"x"', /must be an array of numbers/],
     ['[1, "x"]', /must be an array of numbers/],
@@ -37,6 +37,6 @@ test("vectorIn() rejects values that are not valid vectors", () => {
   ];
   for (const [value, message] of cases) {
     const document = encodeDocument(parseExtendedDocument(`{"a": {"e": ${value}}}`));
-    assert.throws(() => vectorIn(document, { ...definition, distance: "cosine" }), message);
+    assert.throws(() => extractVector(document, { ...definition, distance: "cosine" }), message);
   }
 });

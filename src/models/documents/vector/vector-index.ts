@@ -10,7 +10,7 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
 import { toPlainNumber, vectorOfValue } from "../../../mql/vector-value.ts";
 import type { Index } from "../bucket.ts";
-import { prepared, vectorDistances } from "./distance.ts";
+import { prepareVector, vectorDistances } from "./distance.ts";
 import type { VectorDistance } from "./distance.ts";
 
 /** The maximum number of dimensions, which makes a row of 64 KB. */
@@ -71,11 +71,13 @@ export function vectorIndexOf(
   const distance = vectorDistances.find((each) => each === index.others?.get("distance"));
   if (typeof dimensions !== "number" || distance === undefined) return undefined;
   const definition = { name: index.name, field: first[0], dimensions, distance };
-  return searchIndexOf(index) === undefined ? definition : { ...definition, skipsInvalid: true };
+  return searchIndexNameOf(index) === undefined
+    ? definition
+    : { ...definition, skipsInvalid: true };
 }
 
 /** Returns the name of the search index that this index belongs to, if any (search-index.ts). */
-export function searchIndexOf(index: {
+export function searchIndexNameOf(index: {
   readonly others?: BsonDocument | undefined;
 }): string | undefined {
   const name = index.others?.get("searchIndex");
@@ -83,7 +85,10 @@ export function searchIndexOf(index: {
 }
 
 /** Returns the document's vector in stored form, or undefined if it has none. */
-export function vectorIn(document: Buffer, definition: VectorDefinition): Float32Array | undefined {
+export function extractVector(
+  document: Buffer,
+  definition: VectorDefinition,
+): Float32Array | undefined {
   const { name, field, skipsInvalid = false } = definition;
   const value = valueAt(document, field);
   if (value === undefined || value.type === bsonTypes.null) return undefined;
@@ -101,7 +106,7 @@ function checked(
   if (vector === undefined) return "it must be an array of numbers";
   if (vector.length !== dimensions) return `it has ${vector.length} dimensions, not ${dimensions}`;
   if (!vector.every(Number.isFinite)) return "its numbers must fit into 32 bits";
-  return prepared(distance, vector) ?? "a vector of zeros has no direction";
+  return prepareVector(distance, vector) ?? "a vector of zeros has no direction";
 }
 
 /** Whether the field has the same bytes in both documents. */

@@ -2,8 +2,8 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Index } from "../bucket.ts";
-import { vectorsHead } from "../rows.ts";
-import { isSameField, vectorIndexOf, vectorIn } from "./vector-index.ts";
+import { vectorRowPrefix } from "../rows.ts";
+import { isSameField, vectorIndexOf, extractVector } from "./vector-index.ts";
 import type { VectorDefinition } from "./vector-index.ts";
 
 /** A change to a vector row. `vector` is undefined if the document now has no vector. */
@@ -42,8 +42,8 @@ export class VectorRows {
   ): VectorChange | undefined {
     const isSame = before !== undefined && after !== undefined;
     if (isSame && isSameField(before, after, this.#definition)) return undefined;
-    const vector = after && vectorIn(after, this.#definition);
-    const row = vectorsHead(this.indexId) + idKey;
+    const vector = after && extractVector(after, this.#definition);
+    const row = vectorRowPrefix(this.indexId) + idKey;
     if (vector !== undefined) tx.put(row, new Uint8Array(vector.buffer));
     else if (before !== undefined) tx.delete(row);
     return { indexId: this.indexId, idKey, vector };

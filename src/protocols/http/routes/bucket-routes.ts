@@ -11,7 +11,7 @@ import type {
   IndexRequest,
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { defaultName } from "../../../models/documents/define-index.ts";
+import { defaultIndexName } from "../../../models/documents/define-index.ts";
 import {
   toBodySchema,
   bucketName,
@@ -254,7 +254,7 @@ const createIndex = route({
       if (wait) await documents.createIndexes(context, bucket, [index]);
       else await documents.beginIndexes(context, bucket, [index]);
     });
-    return { status: 201, body: { name: index.name ?? defaultName(index.key) } };
+    return { status: 201, body: { name: index.name ?? defaultIndexName(index.key) } };
   },
 });
 

@@ -5,7 +5,7 @@ import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { serverStatisticsRequest } from "../../../engine/auth/figures-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
-import { hashedKey } from "../../../models/documents/placement.ts";
+import { hashedKeyPattern } from "../../../models/documents/placement.ts";
 import type { BucketMoveRequest } from "../../../sharding/documents/spread-documents.ts";
 import type { ShardChange, TopicMoveRequest } from "../../../sharding/shard-control.ts";
 import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
@@ -147,7 +147,7 @@ const divideBucket = route({
   }),
   responses,
   handle({ body: { bucket, key = "_id", namespace = "global" } }, backend) {
-    const hashed = hashedKey(key.split(",").map((field) => field.trim()));
+    const hashed = hashedKeyPattern(key.split(",").map((field) => field.trim()));
     return change(backend, () => ({ kind: "move bucket", namespace, bucket, key: hashed }));
   },
 });

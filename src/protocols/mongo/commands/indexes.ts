@@ -8,7 +8,7 @@ import type {
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { searchIndexOf } from "../../../models/documents/vector/vector-index.ts";
+import { searchIndexNameOf } from "../../../models/documents/vector/vector-index.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
@@ -129,7 +129,7 @@ export function visibleIndexSpecs(
   // is listed.
   const others = all
     .filter(({ state }) => state !== "failed")
-    .filter((index) => !isHiddenTtlIndex(options, index) && searchIndexOf(index) === undefined)
+    .filter((index) => !isHiddenTtlIndex(options, index) && searchIndexNameOf(index) === undefined)
     .map(describeIndex);
   return isTimeseries(options) ? others : [describeIdIndex(options), ...others];
 }

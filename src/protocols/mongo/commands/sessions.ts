@@ -1,7 +1,7 @@
 /** Implements the commands that start and end sessions, and that commit and abort transactions. */
 import { Binary, documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { writeSession } from "../../../models/documents/receipts.ts";
+import { receiptSessionKey } from "../../../models/documents/receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { serverOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
@@ -32,7 +32,7 @@ async function endSessions({ args, client }: CommandCall): Promise<BsonDocument>
     sessions.end(id);
     cursors.endOf(id);
   }
-  await documents.endOnce(ids.map(writeSession));
+  await documents.endOnce(ids.map(receiptSessionKey));
   return done;
 }
 

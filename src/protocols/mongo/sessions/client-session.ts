@@ -15,7 +15,7 @@ import { keyFromBytes } from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
 import type { Documents } from "../../../engine/documents/documents.ts";
 import type { Session, TransactionControl } from "../../../engine/sessions/session.ts";
-import { writeSession } from "../../../models/documents/receipts.ts";
+import { receiptSessionKey } from "../../../models/documents/receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 
 const NO_NUMBER = -1n;
@@ -43,7 +43,7 @@ export class ClientSession {
 
   constructor(id: string, openSession: () => Session) {
     this.id = id;
-    this.key = writeSession(id);
+    this.key = receiptSessionKey(id);
     this.#openSession = openSession;
   }
 

@@ -5,7 +5,7 @@ import { BucketShards, cursorIdOf, numbered } from "../../../../test/support/spr
 import type { Plain } from "../../../../test/support/spread-buckets.ts";
 import { Timestamp } from "../../../bson/types.ts";
 import { BucketCatalog } from "../../../models/documents/catalog.ts";
-import { isHeld } from "../../../models/documents/placement.ts";
+import { isBlockedByMove } from "../../../models/documents/placement.ts";
 import { globalNamespaceId } from "../../../models/namespaces/rows.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
@@ -41,7 +41,7 @@ test("a snapshot that is lost in the move of a bucket is SnapshotTooOld", async 
   const moved = db.beginMove("b", 1);
   const catalog = new BucketCatalog(() => {});
   const { shard } = db.all.engine(0).shardParts;
-  while (!isHeld(catalog.find(shard.tip, globalNamespaceId, "b") ?? {}))
+  while (!isBlockedByMove(catalog.find(shard.tip, globalNamespaceId, "b") ?? {}))
     await db.all.time.advance(1);
   const opened = await db.run({ find: "a", readConcern: { level: "snapshot" } });
   await db.all.until(moved);

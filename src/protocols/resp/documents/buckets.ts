@@ -2,7 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { hashedKey } from "../../../models/documents/placement.ts";
+import { hashedKeyPattern } from "../../../models/documents/placement.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, keywordAt } from "../commands/arguments.ts";
 import { knownNodes } from "../known-nodes.ts";
@@ -101,7 +101,7 @@ export function bucketDivide(
   reply: ReplyWriter,
 ): Promise<void> {
   const { name, documents } = openBucket(client, argumentAt(args, 0));
-  const key = hashedKey(args.length === 1 ? ["_id"] : args.slice(1).map(String));
+  const key = hashedKeyPattern(args.length === 1 ? ["_id"] : args.slice(1).map(String));
   return documents.divide(client.session.context, name, key).then(() => reply.ok());
 }
 
