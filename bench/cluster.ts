@@ -16,10 +16,10 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { steadyFlags } from "../test/support/cluster-deadlines.ts";
+import { longLeaseFlags } from "../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../test/support/nats-cluster.ts";
 import type { NodeProcess } from "../test/support/node-process.ts";
-import { findServer, missingServer } from "../test/support/real-server.ts";
+import { findServer, missingServerMessage } from "../test/support/real-server.ts";
 import type { RespConnection } from "../test/support/resp-connection.ts";
 import { ServerCluster } from "../test/support/server-cluster.ts";
 import { benchProcesses } from "./processes.ts";
@@ -71,7 +71,7 @@ export interface ClusterBenchResult extends ClusterBenchOptions {
 
 export async function benchCluster(options: ClusterBenchOptions): Promise<ClusterBenchResult> {
   const program = findServer("nats-server");
-  if (program === undefined) throw new Error(missingServer("nats-server"));
+  if (program === undefined) throw new Error(missingServerMessage("nats-server"));
   const { runs, scale } = options;
   const single: ClusterMeasurements[] = [];
   const cluster: ClusterMeasurements[] = [];
@@ -117,7 +117,7 @@ async function measure(
 
 async function measureCluster(program: string, scale: number): Promise<ClusterMeasurements> {
   const nats = await NatsCluster.start(program);
-  const cluster = await ServerCluster.start(nats, { flags: steadyFlags });
+  const cluster = await ServerCluster.start(nats, { flags: longLeaseFlags });
   try {
     const leader = await cluster.leader();
     const [follower] = cluster.followers(leader);

@@ -22,7 +22,7 @@ import { createRequire } from "node:module";
 import { parseArgs } from "node:util";
 import { benchOptions } from "../src/cli/bench/bench-options.ts";
 import type { BenchProfile } from "../src/cli/bench/bench-options.ts";
-import { findServer, missingServer } from "../test/support/real-server.ts";
+import { findServer, missingServerMessage } from "../test/support/real-server.ts";
 import type { ServerName } from "../test/support/real-server.ts";
 import { beanstalkdVersion } from "./support/beanstalkd.ts";
 import { compareSingleJobs, formatSingleJobComparison } from "./support/compare-single.ts";
@@ -231,7 +231,7 @@ export function parseSystemList(list: string): readonly System[] | string {
   const names = all.filter((name) => wanted.includes(name));
   const missing = names.map(serverOf).find((name) => name && findServer(name) === undefined);
   if (missing === undefined) return names;
-  return `${missingServer(missing)}; --only compares without it`;
+  return `${missingServerMessage(missing)}; --only compares without it`;
 }
 
 async function main(): Promise<void> {

@@ -12,7 +12,7 @@ import type { Browser } from "playwright-core";
 import { shopPages } from "../test/console/shop-pages.ts";
 import { startShop } from "../test/console/shop.ts";
 import type { Shop } from "../test/console/shop.ts";
-import { startBrowser, Visitor } from "../test/console/visitor.ts";
+import { startBrowser, ConsoleDriver } from "../test/console/visitor.ts";
 import { formatMeasurement, median } from "./support/figures.ts";
 import { formatMachine, describeMachine } from "./support/machine.ts";
 import { markdownTable } from "./support/results.ts";
@@ -25,7 +25,7 @@ const TAB_MS = 1_000;
 
 /** Returns the time to first content in ms, measured in the page to exclude the driver's delay. */
 async function firstContent(browser: Browser, shop: Shop, path: string): Promise<number> {
-  const visitor = await Visitor.of(browser, shop.server.url("/console/"));
+  const visitor = await ConsoleDriver.of(browser, shop.server.url("/console/"));
   await visitor.page.addInitScript(`new MutationObserver(() => {
     const isThere = document.querySelector("main :is(tbody tr, dd, .empty, .state, canvas)");
     if (isThere) window.shownAt ??= performance.now();
@@ -58,7 +58,7 @@ async function pollingCost(
   const before = await load(shop, seconds);
   const base = shop.server.url("/console/");
   const visitors = await Promise.all(
-    Array.from({ length: CONSOLES }, () => Visitor.of(browser, base)),
+    Array.from({ length: CONSOLES }, () => ConsoleDriver.of(browser, base)),
   );
   for (const visitor of visitors) await visitor.open(path);
   // Wait for the initial page load, which must not count as polling.

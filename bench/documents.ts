@@ -11,7 +11,7 @@
  * mongod, see support/beside-mongod.ts. Systems that are not installed are skipped.
  */
 import { parseArgs } from "node:util";
-import { missingServer } from "../test/support/real-server.ts";
+import { missingServerMessage } from "../test/support/real-server.ts";
 import type { ServerProcess } from "../test/support/server-process.ts";
 import { compareWithMongod } from "./support/beside-mongod.ts";
 import { thisCheckout } from "./support/checkout.ts";
@@ -199,6 +199,6 @@ if (process.argv[1] === import.meta.filename) {
   console.log(`${formatMachine(describeMachine())}; medians of ${runs}\n`);
   if (values.only !== "mongod") console.log(`${await benchDocuments({ runs, durationMs })}\n`);
   if (values.only !== "postgres") {
-    console.log((await compareWithMongod(durationMs)) ?? missingServer("mongod"));
+    console.log((await compareWithMongod(durationMs)) ?? missingServerMessage("mongod"));
   }
 }

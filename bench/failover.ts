@@ -20,7 +20,7 @@ import { connect } from "../src/client/connect.ts";
 import { connectNats } from "../src/log/jetstream/connect-nats.ts";
 import { streamNameOf } from "../src/log/jetstream/stream-config.ts";
 import { NatsCluster } from "../test/support/nats-cluster.ts";
-import { findServer, missingServer } from "../test/support/real-server.ts";
+import { findServer, missingServerMessage } from "../test/support/real-server.ts";
 import { ServerCluster } from "../test/support/server-cluster.ts";
 import { loadPending } from "./pending.ts";
 import { formatMeasurement, median } from "./support/figures.ts";
@@ -52,7 +52,7 @@ export async function benchFailover(
   options: FailoverOptions,
 ): Promise<ReadonlyMap<FailureMode, readonly FailoverPause[]>> {
   const program = findServer("nats-server");
-  if (program === undefined) throw new Error(missingServer("nats-server"));
+  if (program === undefined) throw new Error(missingServerMessage("nats-server"));
   const { events, times, only = failureModes, onPause, restMs = 2_000 } = options;
   const cluster = await ServerCluster.start(await NatsCluster.start(program));
   const pauses = new Map<FailureMode, FailoverPause[]>();

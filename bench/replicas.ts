@@ -17,12 +17,12 @@ import { must } from "../src/base/assert.ts";
 import { changeShards } from "../src/cli/cluster/remote-shards.ts";
 import { heartbeatSubjectOf } from "../src/cluster/nats-peers.ts";
 import { connectNats } from "../src/log/jetstream/connect-nats.ts";
-import { steadyFlags } from "../test/support/cluster-deadlines.ts";
+import { longLeaseFlags } from "../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../test/support/nats-cluster.ts";
 import { NodeProcess } from "../test/support/node-process.ts";
-import { findServer, missingServer } from "../test/support/real-server.ts";
+import { findServer, missingServerMessage } from "../test/support/real-server.ts";
 import { ServerCluster } from "../test/support/server-cluster.ts";
-import { settledReplicas } from "../test/support/settled-shards.ts";
+import { waitForStableReplicas } from "../test/support/settled-shards.ts";
 import { formatMeasurement } from "./support/figures.ts";
 import type { Measurements } from "./support/figures.ts";
 import { PacedLoad } from "./support/paced-load.ts";
@@ -71,14 +71,16 @@ export function benchMoves(options: ReplicaOptions): Promise<Measurements> {
     const all = [...nodes, added];
     const change = async (action: "add" | "drain", node: string): Promise<void> => {
       await changeShards(added.url(""), action, { node });
-      await settledReplicas(all.filter(({ name }) => action === "add" || name !== node));
+      await waitForStableReplicas(all.filter(({ name }) => action === "add" || name !== node));
     };
     try {
       await load.during("warm-up", () => sleep(options.steadyMs));
       load.rate = options.rate ?? load.rate;
       const steady = await load.during("steady", () => sleep(options.steadyMs));
-      const add = await load.during("add", () => added.start().then(() => settledReplicas(all)));
-      const { shards } = await settledReplicas(all);
+      const add = await load.during("add", () =>
+        added.start().then(() => waitForStableReplicas(all)),
+      );
+      const { shards } = await waitForStableReplicas(all);
       const other = must(shards.find((shard) => shard.leader !== leader.name)?.leader);
       const drain = await load.during("drain", () => change("drain", other));
       await change("add", other);
@@ -144,7 +146,7 @@ async function announce(nats: NatsCluster, ms: number): Promise<number> {
 function flagsOf({ shards }: ReplicaOptions): string[] {
   // A small memtable gets the logs trimmed, so new replicas must copy rows, as with large data.
   const own = [`--processes=${shards}`, "--replicas=3", "--memtable-size=4MB"];
-  return [...own, "--shard-ports=off", ...steadyFlags];
+  return [...own, "--shard-ports=off", ...longLeaseFlags];
 }
 
 async function withCluster<T>(
@@ -153,13 +155,13 @@ async function withCluster<T>(
   use: (cluster: ServerCluster) => Promise<T>,
 ): Promise<T> {
   const program = findServer("nats-server");
-  if (program === undefined) throw new Error(missingServer("nats-server"));
+  if (program === undefined) throw new Error(missingServerMessage("nats-server"));
   const shape = { flags: flagsOf(options), count, hasMongo: true };
   const cluster = await ServerCluster.start(await NatsCluster.start(program), shape);
   try {
-    await settledReplicas(cluster.nodes);
+    await waitForStableReplicas(cluster.nodes);
     await fill(await cluster.leader(), options.keys);
-    await settledReplicas(cluster.nodes);
+    await waitForStableReplicas(cluster.nodes);
     return await use(cluster);
   } finally {
     await cluster.close();

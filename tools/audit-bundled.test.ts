@@ -10,7 +10,7 @@ import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { endOf } from "../test/support/server-process.ts";
+import { waitForExit } from "../test/support/server-process.ts";
 import { bundledComponents } from "./bundled-packages.ts";
 import { projectRoot } from "./source-tree.ts";
 
@@ -36,7 +36,7 @@ async function auditWith(t: TestContext, advisories?: object) {
   };
   const script = join(projectRoot, "dist/tools/audit-bundled.js");
   const child = spawn(process.execPath, [script], { env, stdio: ["ignore", "pipe", "pipe"] });
-  return { ...(await endOf(child)), asked };
+  return { ...(await waitForExit(child)), asked };
 }
 
 test("the audit checks every bundled version, and fails on a severe advisory", async (t) => {

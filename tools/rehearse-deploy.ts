@@ -5,14 +5,18 @@
  */
 import { spawnSync } from "node:child_process";
 import { buildImage } from "../test/deploy/build-image.ts";
-import { ownChecks } from "../test/deploy/own-checks.ts";
-import { rehearseCluster, rehearseOne } from "../test/deploy/rehearse-compose.ts";
-import { rehearseUnit } from "../test/deploy/rehearse-unit.ts";
-import { Stage } from "../test/deploy/stage.ts";
+import { externalToolChecks } from "../test/deploy/own-checks.ts";
+import { rehearseCluster, rehearseSingleNode } from "../test/deploy/rehearse-compose.ts";
+import { rehearseSystemdUnit } from "../test/deploy/rehearse-unit.ts";
+import { StagingEnvironment } from "../test/deploy/stage.ts";
 import { projectRoot } from "./source-tree.ts";
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
-const stages = [new Stage(), new Stage(), new Stage()] as const;
+const stages = [
+  new StagingEnvironment(),
+  new StagingEnvironment(),
+  new StagingEnvironment(),
+] as const;
 const [machine, ofCheckout, stage] = stages;
 try {
   print("install the package");
@@ -22,8 +26,8 @@ try {
   const prefix = machine.path("/usr/local");
   await machine.run(["npm", "install", "-g", "--prefix", prefix, file], options);
   print("the unit");
-  await rehearseUnit(machine);
-  for (const [program, check] of Object.entries(ownChecks)) {
+  await rehearseSystemdUnit(machine);
+  for (const [program, check] of Object.entries(externalToolChecks)) {
     const isThere = spawnSync(program, ["--version"]).status === 0;
     print(isThere ? program : `SKIPPED: ${program} is not installed`);
     if (isThere) await check(machine);
@@ -31,7 +35,7 @@ try {
 
   print("the image of the checkout, with one server");
   const own = await buildImage(ofCheckout, { context: projectRoot, isQuick: false });
-  await rehearseOne({ stage: ofCheckout, image: own });
+  await rehearseSingleNode({ stage: ofCheckout, image: own });
 
   print("the image of the package, with a cluster");
   const context = machine.path("/usr/local/lib/node_modules/cronosdb");

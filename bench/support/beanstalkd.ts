@@ -6,7 +6,7 @@ import { execFileSync, spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { findServer, freePort, missingServer } from "../../test/support/real-server.ts";
+import { findServer, freePort, missingServerMessage } from "../../test/support/real-server.ts";
 import { BeanstalkdConnection } from "./beanstalkd-connection.ts";
 import { withDirectory } from "./cronosdb.ts";
 
@@ -38,7 +38,7 @@ export function beanstalkdVersion(): string {
 
 function program(): string {
   const path = findServer("beanstalkd");
-  if (path === undefined) throw new Error(missingServer("beanstalkd"));
+  if (path === undefined) throw new Error(missingServerMessage("beanstalkd"));
   return path;
 }
 

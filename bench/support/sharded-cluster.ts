@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { changeShards, readShards } from "../../src/cli/cluster/remote-shards.ts";
 import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
-import { steadyFlags } from "../../test/support/cluster-deadlines.ts";
+import { longLeaseFlags } from "../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../test/support/nats-cluster.ts";
 import type { NodeProcess } from "../../test/support/node-process.ts";
 import { ServerCluster } from "../../test/support/server-cluster.ts";
@@ -16,7 +16,7 @@ export async function withShardedCluster<T>(
   program: string,
   use: (node: NodeProcess) => Promise<T>,
 ): Promise<T> {
-  const flags = ["--processes", String(SHARDS), "--shard-ports", "0", ...steadyFlags];
+  const flags = ["--processes", String(SHARDS), "--shard-ports", "0", ...longLeaseFlags];
   const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags });
   try {
     const leader = await cluster.leader();

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { oddThrows } from "../../test/support/odd-throws.ts";
+import { unusualThrownValues } from "../../test/support/odd-throws.ts";
 import { formatTruncatedStack, formatErrorSummary, formatErrorTrace } from "./thrown-text.ts";
 
 test("formatErrorSummary() describes any value, with its causes", () => {
-  for (const [thrown, text] of oddThrows) assert.equal(formatErrorSummary(thrown), text);
+  for (const [thrown, text] of unusualThrownValues) assert.equal(formatErrorSummary(thrown), text);
 });
 
 test("formatErrorSummary() is bounded", () => {
@@ -16,7 +16,7 @@ test("formatErrorSummary() is bounded", () => {
 test("formatErrorTrace() has the stack of each cause", () => {
   const trace = formatErrorTrace(new Error("outer", { cause: new Error("inner") }));
   assert.match(trace, /^Error: outer\n +at [^]*\nCaused by Error: inner\n +at /);
-  for (const [thrown] of oddThrows) assert.notEqual(formatErrorTrace(thrown), "");
+  for (const [thrown] of unusualThrownValues) assert.notEqual(formatErrorTrace(thrown), "");
 });
 
 test("formatTruncatedStack() keeps frames and causes after a long message, and never throws", () => {
@@ -25,5 +25,5 @@ test("formatTruncatedStack() keeps frames and causes after a long message, and n
   assert.match(stack, /^Error: x{493}…\n {4}at .*\nCaused by TypeError: refused\n {4}at /s);
   assert.ok(stack.length < 6100);
   assert.equal(formatTruncatedStack("text"), undefined);
-  for (const [thrown] of oddThrows) formatTruncatedStack(thrown);
+  for (const [thrown] of unusualThrownValues) formatTruncatedStack(thrown);
 });

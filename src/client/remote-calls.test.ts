@@ -5,7 +5,7 @@ import { Server, ServerCredentials } from "@grpc/grpc-js";
 import type { ServiceDefinition } from "@grpc/grpc-js";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { listenFake, serveFakeEvents } from "../../test/support/grpc-fixture.ts";
-import { lostBeforeCall } from "../../test/support/lost-server.ts";
+import { connectAndLoseServer } from "../../test/support/lost-server.ts";
 import { TcpRelay } from "../../test/support/tcp-relay.ts";
 import { CronosError } from "../base/errors.ts";
 import { serviceDefinition } from "../protocols/grpc/messages/proto-file.ts";
@@ -95,7 +95,7 @@ for (const [name, call] of Object.entries(onceOnly)) {
 
 test("a call that was not sent goes to the next server, even if it writes", async (t) => {
   const { listener } = await serveFakeEvents(t);
-  const db = await lostBeforeCall(t, listener.address);
+  const db = await connectAndLoseServer(t, listener.address);
   assert.equal(await db.events.cancel({ topic: "t", ids: ["a"] }), 0);
 });
 

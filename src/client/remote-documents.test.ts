@@ -5,12 +5,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
-import { lostDuringCall } from "../../test/support/lost-server.ts";
+import { connectAndLoseReply } from "../../test/support/lost-server.ts";
 
 async function lostBucket(t: TestContext) {
   const { address, database } = await serveDatabase(t);
   await database.bucket("orders").insertOne({ _id: 1 });
-  return (await lostDuringCall(t, address, "orders")).bucket("orders");
+  return (await connectAndLoseReply(t, address, "orders")).bucket("orders");
 }
 
 test("find() is sent to the next server if its response is lost", async (t) => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
-import { lostBeforeCall, lostDuringCall } from "../../test/support/lost-server.ts";
+import { connectAndLoseServer, connectAndLoseReply } from "../../test/support/lost-server.ts";
 import { until } from "../../test/support/until.ts";
 
 test("remote SeriesApi.rows yields chunks on demand, and cancels the query", async (t) => {
@@ -59,7 +59,7 @@ test("remote SeriesApi.stream sees what is written after it is open, and ends", 
 
 test("statements and queries wait for a server, if there are several", async (t) => {
   const { address, database } = await serveDatabase(t);
-  const db = await lostBeforeCall(t, address);
+  const db = await connectAndLoseServer(t, address);
   const series = db.series("db");
   await series.createDatabase();
   await database.series("db").write("m v=1 1000000");
@@ -70,13 +70,13 @@ test("a query is sent to the next server if its response is lost", async (t) => 
   const { address, database } = await serveDatabase(t);
   await database.series("db").createDatabase();
   await database.series("db").write("m v=1 1000000");
-  const db = await lostDuringCall(t, address, "SELECT");
+  const db = await connectAndLoseReply(t, address, "SELECT");
   assert.equal((await db.series("db").query("SELECT v FROM m"))[0]?.rows.length, 1);
 });
 
 test("a statement that writes has an unknown outcome if its response is lost", async (t) => {
   const { address } = await serveDatabase(t);
-  const db = await lostDuringCall(t, address, "CREATE");
+  const db = await connectAndLoseReply(t, address, "CREATE");
   await assert.rejects(db.series("db").createDatabase(), {
     code: "UNAVAILABLE",
     message: /^Outcome of QuerySeries is not known: /,

@@ -2,7 +2,7 @@ import { Client, connectivityState } from "@grpc/grpc-js";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { Authority } from "../../test/support/certificates.ts";
+import { CertificateAuthority } from "../../test/support/certificates.ts";
 import { FakeEncodedEvents } from "../../test/support/fake-encoded-events.ts";
 import { untilEqual } from "../../test/support/until.ts";
 import { RealClock } from "../ports/real-clock.ts";
@@ -11,8 +11,8 @@ import type { ListenerTls } from "../protocols/tls-port.ts";
 import { connect } from "./connect.ts";
 import type { ConnectOptions } from "./connect.ts";
 
-const authority = new Authority();
-const stranger = new Authority("Somebody else");
+const authority = new CertificateAuthority();
+const stranger = new CertificateAuthority("Somebody else");
 const own = authority.issue();
 const { cert: ca } = authority;
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { patient } from "../../test/support/cluster-deadlines.ts";
+import { longTimeoutOptions } from "../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../test/support/nats-cluster.ts";
 import { startBroker } from "../../test/support/one-broker.ts";
 import { requireServer } from "../../test/support/real-server.ts";
@@ -14,7 +14,7 @@ test("brokerReport() lists each server and each copy while a server is replaced"
   const cluster = await NatsCluster.start(program);
   t.after(() => cluster.stop());
   const { addresses, serverNames, monitors } = cluster;
-  const place = { ...patient, servers: addresses, monitors, shard: "s", node: "n" };
+  const place = { ...longTimeoutOptions, servers: addresses, monitors, shard: "s", node: "n" };
   const connection = await connectNode(place);
   t.after(() => connection.close());
   const { servers, streams, findings } = await connection.report();
@@ -94,7 +94,13 @@ test("brokerReport() never takes sync_interval for granted", async (t) => {
     [[`${broker.monitor}/elsewhere`], undefined, /not verified/],
   ] as const;
   for (const [monitors, syncsAlways, expected] of cases) {
-    const place = { ...patient, servers: [broker.address], monitors, shard: "s", node: "n" };
+    const place = {
+      ...longTimeoutOptions,
+      servers: [broker.address],
+      monitors,
+      shard: "s",
+      node: "n",
+    };
     const connection = await connectNode(place);
     t.after(() => connection.close());
     const {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { patient } from "../../test/support/cluster-deadlines.ts";
+import { longTimeoutOptions } from "../../test/support/cluster-deadlines.ts";
 import { openNatsAccount } from "../../test/support/nats-account.ts";
 import { natsVersion } from "../../test/support/nats-cluster.ts";
-import { documentedPermissions, usersWith } from "../../test/support/nats-permissions.ts";
+import { documentedPermissions, natsUsersConfig } from "../../test/support/nats-permissions.ts";
 import { startBroker } from "../../test/support/one-broker.ts";
 import { requireServer } from "../../test/support/real-server.ts";
 import { until } from "../../test/support/until.ts";
@@ -22,10 +22,13 @@ test("connectNode() names a documented permission that is missing", async (t) =>
   if (program === undefined) return;
   const entries = [...all.matchAll(/"([^"]+)"/g)];
   const users = Object.fromEntries(entries.map((entry, at) => [`u${at}`, lacking(entry)]));
-  const { address } = await startBroker(t, { program, settings: usersWith({ ...users, all }) });
+  const { address } = await startBroker(t, {
+    program,
+    settings: natsUsersConfig({ ...users, all }),
+  });
   const problemsOf = async (user: string, isReader = false): Promise<string> => {
     const servers = [`${user}:secret@${address}`];
-    const place = { ...patient, servers, shard: user, node: "n", isReader };
+    const place = { ...longTimeoutOptions, servers, shard: user, node: "n", isReader };
     let said = "";
     try {
       await (await connectNode(place, (message) => (said += `warning ${message}`))).close();
@@ -60,7 +63,7 @@ test("checkNatsPermissions() leaves the streams as they are", async (t) => {
   if (program === undefined) return;
   const nats = await openNatsAccount(program);
   t.after(() => nats.stop());
-  const place = { ...patient, servers: nats.addresses, shard: "0", node: "n" };
+  const place = { ...longTimeoutOptions, servers: nats.addresses, shard: "0", node: "n" };
   const first = await connectNode(place);
   t.after(() => first.close());
   const streams = [first.log, first.leases];
@@ -75,22 +78,22 @@ test("checkNatsPermissions() leaves the streams as they are", async (t) => {
 test("a node logs a revoked permission or user, and resumes when it is restored", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const broker = await startBroker(t, { program, settings: usersWith({ all }) });
+  const broker = await startBroker(t, { program, settings: natsUsersConfig({ all }) });
   const servers = [`all:secret@${broker.address}`];
-  const connection = await connectNode({ ...patient, servers, shard: "0", node: "n" });
+  const connection = await connectNode({ ...longTimeoutOptions, servers, shard: "0", node: "n" });
   t.after(() => connection.close());
   const log: string[] = [];
   connection.watch((message) => void log.push(message));
-  await broker.reload(usersWith({ all: all.replace("cronosdb.nodes.>", "other") }));
+  await broker.reload(natsUsersConfig({ all: all.replace("cronosdb.nodes.>", "other") }));
   for (let count = 0; count < 3; count++) connection.peers.tell(Buffer.from("news"));
   await connection.log.state();
   await until(() => log.length > 0);
   assert.equal(log.length, 1);
   assert.match(log[0] ?? "", /Permissions Violation for Publish to "cronosdb\.nodes\.0": docs/);
 
-  await broker.reload(usersWith({ other: all }));
+  await broker.reload(natsUsersConfig({ other: all }));
   await until(() => broker.log().split("authentication error").length > 4);
-  await broker.reload(usersWith({ all }));
+  await broker.reload(natsUsersConfig({ all }));
   await until(() => log.at(-1)?.startsWith("Connected"), { explain: () => log.join("\n") });
   assert.equal(log.filter((line) => line.includes("Authorization Violation")).length, 1);
 });

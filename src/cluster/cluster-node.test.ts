@@ -4,7 +4,7 @@ import { memoryStateFile } from "../../test/support/memory-state-file.ts";
 import { NodeClock } from "../../test/support/node-clock.ts";
 import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
 import { noFaults, SimulatedStream, untilSettled } from "../../test/support/simulated-stream.ts";
-import { bytes, rowsOf } from "../../test/support/test-shard.ts";
+import { bytes, formatRows } from "../../test/support/test-shard.ts";
 import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
@@ -70,7 +70,7 @@ test("ClusterNode replicates the leader's writes, and reports its progress", asy
   await clock.advance(3_000);
   assert.deepEqual([second.role, second.leader, second.recordsBehind], ["following", "a", 0]);
   const view = second.snapshot();
-  assert.equal(view && rowsOf(view), "k=1");
+  assert.equal(view && formatRows(view), "k=1");
   view?.release();
   await untilSettled(clock, first.close());
   await clock.advance(4_000);

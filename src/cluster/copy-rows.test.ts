@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openTestShard, rowsOf } from "../../test/support/test-shard.ts";
+import { openTestShard, formatRows } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
@@ -59,7 +59,7 @@ test("copyRows() produces the current rows from pages read at different times", 
     follower.apply(record);
   }
   assert.ok(follower.index >= place.wholeFrom);
-  assert.equal(rowsOf(follower.view), rowsOf(shard.durable));
+  assert.equal(formatRows(follower.view), formatRows(shard.durable));
   await file.remove();
   await file.remove();
   assert.equal(await file.read(), undefined);

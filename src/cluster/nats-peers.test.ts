@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { patient } from "../../test/support/cluster-deadlines.ts";
+import { longTimeoutOptions } from "../../test/support/cluster-deadlines.ts";
 import { openNatsAccount } from "../../test/support/nats-account.ts";
 import { requireServer } from "../../test/support/real-server.ts";
 import { hasCode } from "../../test/support/test-shard.ts";
@@ -15,7 +15,7 @@ test("NatsPeers broadcasts to all nodes and sends requests to one", async (t) =>
   t.after(() => cluster.stop());
   const nodes = await Promise.all(
     ["a", "b", "c"].map(async (node) => {
-      const connection = await connectNats(cluster.addresses, patient);
+      const connection = await connectNats(cluster.addresses, longTimeoutOptions);
       t.after(() => connection.close());
       const peers = new NatsPeers(connection, { shard: "s", node, timeoutMs: 3_000 });
       const heard: string[] = [];

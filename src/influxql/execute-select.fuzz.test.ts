@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { MemoryData } from "../../test/support/influxql/memory-data.ts";
-import { contextOf, runQuery } from "../../test/support/influxql/select-testing.ts";
+import { MemorySelectData } from "../../test/support/influxql/memory-data.ts";
+import { testSelectContext, runQuery } from "../../test/support/influxql/select-testing.ts";
 
 /**
  * Runs random queries over random points, and compares the executor's results with those of a
@@ -133,16 +133,16 @@ function textOf(query: Query): string {
 
 test("executeSelect matches a reference implementation for any points and queries", async () => {
   const property = fc.asyncProperty(points, queries, async (all, query) => {
-    const data = new MemoryData();
+    const data = new MemorySelectData();
     data.addPolicy("db", "autogen");
     data.write("db", "autogen", all.flatMap(lineOf).join("\n"));
     const hasField = all.some((point) => point[query.field] !== undefined);
-    const answer = await runQuery(textOf(query), contextOf(data));
+    const answer = await runQuery(textOf(query), testSelectContext(data));
     assert.deepEqual(answer, hasField ? expected(all, query) : []);
-    const many = { ...contextOf(data), fewSeries: 0, pagedValues: 1 };
+    const many = { ...testSelectContext(data), fewSeries: 0, pagedValues: 1 };
     assert.deepEqual(await runQuery(textOf(query), many), answer);
     const rows = `select *, host from m order by time ${query.isAscending ? "asc" : "desc"}`;
-    assert.deepEqual(await runQuery(rows, many), await runQuery(rows, contextOf(data)));
+    assert.deepEqual(await runQuery(rows, many), await runQuery(rows, testSelectContext(data)));
   });
   await fc.assert(property, { numRuns: 400 });
 });

@@ -3,17 +3,21 @@ import { test } from "node:test";
 import { executeSelect } from "./execute-select.ts";
 import { parseQuery } from "./parse.ts";
 import type { SelectContext } from "./result.ts";
-import { MemoryData } from "../../test/support/influxql/memory-data.ts";
-import { selectCases, selectLines } from "../../test/support/influxql/select-cases.ts";
-import { contextOf, runQuery, testLimits } from "../../test/support/influxql/select-testing.ts";
+import { MemorySelectData } from "../../test/support/influxql/memory-data.ts";
+import { selectCases, selectTestData } from "../../test/support/influxql/select-cases.ts";
+import {
+  testSelectContext,
+  runQuery,
+  testLimits,
+} from "../../test/support/influxql/select-testing.ts";
 
-const data = new MemoryData();
+const data = new MemorySelectData();
 data.addPolicy("db", "autogen");
-data.write("db", "autogen", selectLines().join("\n"));
+data.write("db", "autogen", selectTestData().join("\n"));
 
 /** Runs a query over the test data and returns its result. */
 function run(text: string, changes: Partial<SelectContext> = {}): Promise<string[]> {
-  return runQuery(text, { ...contextOf(data), ...changes });
+  return runQuery(text, { ...testSelectContext(data), ...changes });
 }
 
 for (const [query = "", ...lines] of selectCases) {
@@ -48,7 +52,7 @@ test("executeSelect splits long series into chunks", async () => {
   const [statement] = parseQuery("select u from cpu where host = 'a'");
   assert.ok(statement?.kind === "select");
   const sizes: number[] = [];
-  const small = { ...contextOf(data), limits: { ...testLimits, chunkRows: 15 } };
+  const small = { ...testSelectContext(data), limits: { ...testLimits, chunkRows: 15 } };
   for await (const { rows, isPartial } of executeSelect(statement, small)) {
     sizes.push(rows.length);
     assert.equal(isPartial, sizes.length < 3);
@@ -72,12 +76,12 @@ test("executeSelect pauses and ends when it is cancelled", async () => {
 });
 
 test("executeSelect orders points of equal time as InfluxDB does", async () => {
-  const tied = new MemoryData();
+  const tied = new MemorySelectData();
   tied.addPolicy("db", "autogen");
   const line = (host: string, i: number): string => `m,h=${host} f=${i},s="${9 - i}" 1000000000`;
   tied.write("db", "autogen", ["a", "b", "c", "d", "e"].map(line).join("\n"));
   const order = async (text: string): Promise<string> => {
-    const [, ...rows] = await runQuery(text, contextOf(tied));
+    const [, ...rows] = await runQuery(text, testSelectContext(tied));
     return rows.map((row) => row.split(" ")[1]).join(" ");
   };
   // Ties are ordered by the first string column or, without one, by the heap order of the cursors.
@@ -157,11 +161,11 @@ test("executeSelect groups by months, and by weeks from Thursday or a named day"
 });
 
 test("executeSelect returns the bins of histogram() next to the counts", async () => {
-  const bins = new MemoryData();
+  const bins = new MemorySelectData();
   bins.addPolicy("db", "autogen");
   const lines = [1, 5, 12, 13, 99].map((v, i) => `m,h=${i % 2 ? "a" : "b"} v=${v} ${i}000000000`);
   bins.write("db", "autogen", lines.join("\n"));
-  const ask = (text: string): Promise<string[]> => runQuery(text, contextOf(bins));
+  const ask = (text: string): Promise<string[]> => runQuery(text, testSelectContext(bins));
   assert.deepEqual(await ask("select histogram(v, 10) from m"), [
     "m: time, bucket_start, count",
     "0 0 2",

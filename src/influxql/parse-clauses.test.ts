@@ -1,5 +1,5 @@
 /** Tests the parsing of the clauses that several statements share. */
-import { testCanonical, testRefused } from "../../test/support/influxql/testing.ts";
+import { testCanonical, testParseErrors } from "../../test/support/influxql/testing.ts";
 
 testCanonical("clauses", [
   "SHOW TAG VALUES ON d FROM a.m, /x/ WITH KEY IN (a, \"b c\") WHERE h = 'x' ORDER BY time ASC " +
@@ -8,7 +8,7 @@ testCanonical("clauses", [
   "SELECT max(v) FROM m GROUP BY time(1m, 5s), host, *, /t/ ORDER BY max DESC, host ASC",
 ]);
 
-testRefused("clauses", [
+testParseErrors("clauses", [
   ["SHOW TAG VALUES WITH KEY < a", "found <, expected IN, =, =~ at line 1, char 26"],
   ["SHOW SERIES LIMIT x", "found x, expected integer at line 1, char 19"],
   ["SHOW SERIES ORDER time", "found time, expected BY at line 1, char 19"],

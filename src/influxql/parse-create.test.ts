@@ -1,5 +1,5 @@
 /** Tests the parsing of CREATE statements. */
-import { testCanonical, testRefused } from "../../test/support/influxql/testing.ts";
+import { testCanonical, testParseErrors } from "../../test/support/influxql/testing.ts";
 
 testCanonical("parseCreate()", [
   "CREATE DATABASE d; CREATE DATABASE d WITH DURATION 3d REPLICATION 2 SHARD DURATION 1h NAME p",
@@ -12,7 +12,7 @@ testCanonical("parseCreate()", [
   "CREATE BINDING b ON d FROM TOPIC orders INTO p.m TAGS a, b FIELDS c",
 ]);
 
-testRefused("parseCreate()", [
+testParseErrors("parseCreate()", [
   [
     "CREATE VIEW v",
     "found VIEW, expected CONTINUOUS, DATABASE, USER, RETENTION, SUBSCRIPTION at line 1, char 8",

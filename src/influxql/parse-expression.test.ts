@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseCondition, parseQuery } from "./parse.ts";
 import { printExpression } from "./print-expression.ts";
-import { testRefused } from "../../test/support/influxql/testing.ts";
+import { testParseErrors } from "../../test/support/influxql/testing.ts";
 
 /** Prints an expression fully parenthesized. */
 function shape(text: string): string {
@@ -53,7 +53,7 @@ test("parseExpression() rejects overly long chains and deep nesting", () => {
   assert.throws(() => parseCondition("(".repeat(500)), /too deeply/);
 });
 
-testRefused("parseExpression()", [
+testParseErrors("parseExpression()", [
   ["SELECT v FROM m WHERE v =~ 'x'", "found x, expected regex at line 1, char 27"],
   [
     "SELECT v::text FROM m",

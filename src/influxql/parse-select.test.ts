@@ -1,5 +1,5 @@
 /** Tests the parsing of each clause of SELECT. */
-import { testCanonical, testRefused } from "../../test/support/influxql/testing.ts";
+import { testCanonical, testParseErrors } from "../../test/support/influxql/testing.ts";
 
 testCanonical("parseSelect()", [
   'SELECT mean(v) AS "a b", DISTINCT host, *::tag, /re/, -1 * v FROM m',
@@ -11,7 +11,7 @@ testCanonical("parseSelect()", [
   "SELECT v FROM m WHERE a BETWEEN 1 AND 2 OR NOT (b = 1.500)",
 ]);
 
-testRefused("parseSelect()", [
+testParseErrors("parseSelect()", [
   [
     "SELECT v > 3 FROM m",
     "invalid operator > in SELECT clause at line 1, char 8; operator is intended for WHERE " +

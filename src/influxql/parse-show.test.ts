@@ -1,5 +1,5 @@
 /** Tests the parsing of SHOW statements. */
-import { testCanonical, testRefused } from "../../test/support/influxql/testing.ts";
+import { testCanonical, testParseErrors } from "../../test/support/influxql/testing.ts";
 
 testCanonical("parseShow()", [
   "SHOW DATABASES; SHOW USERS; SHOW QUERIES; SHOW SHARDS; SHOW SHARD GROUPS",
@@ -13,7 +13,7 @@ testCanonical("parseShow()", [
   "SHOW API KEYS ON d; SHOW BINDINGS",
 ]);
 
-testRefused("parseShow()", [
+testParseErrors("parseShow()", [
   [
     "SHOW TAGS",
     "found TAGS, expected CONTINUOUS, DATABASES, DIAGNOSTICS, FIELD, GRANTS, MEASUREMENT, " +

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "./parse.ts";
-import { testCanonical, testRefused } from "../../test/support/influxql/testing.ts";
+import { testCanonical, testParseErrors } from "../../test/support/influxql/testing.ts";
 
 testCanonical("parseSources()", [
   'SELECT v FROM m, "p".m, "d"."p".m, "d"..m, "d"."p"./x/, /y/'.replaceAll(/"(p|d)"/g, "$1"),
@@ -32,7 +32,7 @@ test("parseSources() accepts join, left and merge as measurement names", () => {
   assert.equal(select.sources.length, 3);
 });
 
-testRefused("parseSources()", [
+testParseErrors("parseSources()", [
   ["SELECT v FROM (DELETE FROM m)", "found DELETE, expected SELECT at line 1, char 16"],
   ["SELECT v FROM a LEFT b", "found b, expected JOIN at line 1, char 22"],
   ["SELECT v FROM a ASOF TOLERANCE 5 JOIN b", "found 5, expected duration at line 1, char 32"],

@@ -1,5 +1,5 @@
 /** Tests the statements that parse-statement.ts parses. */
-import { testCanonical, testRefused } from "../../test/support/influxql/testing.ts";
+import { testCanonical, testParseErrors } from "../../test/support/influxql/testing.ts";
 
 testCanonical("parseStatement()", [
   "DELETE FROM m, /x/ WHERE time < 5 AND host = 'a'; DELETE WHERE host = 'a'",
@@ -16,7 +16,7 @@ testCanonical("parseStatement()", [
   "EXPLAIN ANALYZE SELECT v FROM m; RUN CONTINUOUS QUERY q ON d WHERE time > 5",
 ]);
 
-testRefused("parseStatement()", [
+testParseErrors("parseStatement()", [
   [
     "UPDATE m",
     "found UPDATE, expected SELECT, DELETE, SHOW, CREATE, DROP, EXPLAIN, GRANT, REVOKE, ALTER, " +

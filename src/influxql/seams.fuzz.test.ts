@@ -4,9 +4,9 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryData } from "../../test/support/influxql/memory-data.ts";
-import { contextOf } from "../../test/support/influxql/select-testing.ts";
-import { replayable, seeds } from "../../test/support/torture.ts";
+import { MemorySelectData } from "../../test/support/influxql/memory-data.ts";
+import { testSelectContext } from "../../test/support/influxql/select-testing.ts";
+import { reportSeedOnFailure, seeds } from "../../test/support/torture.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import type { SelectStatement } from "./ast.ts";
 import { executeSelect } from "./execute-select.ts";
@@ -67,7 +67,7 @@ async function rowsOf(statement: SelectStatement, context: SelectContext): Promi
 
 async function check(text: string, random: SeededRandom): Promise<void> {
   const statement = statementOf(text);
-  const data = new MemoryData();
+  const data = new MemorySelectData();
   data.addPolicy("db", "rp");
   const times = Array.from({ length: 30 }, () => FIRST + random.below(80) * 5);
   const write = (time: number): void => {
@@ -77,10 +77,10 @@ async function check(text: string, random: SeededRandom): Promise<void> {
   for (const time of times.slice(5)) write(time);
   const within = (from: number, to: number, gapNs: bigint): SelectContext => {
     const seamless = { from: BigInt(from) * SECOND, to: BigInt(to) * SECOND, gapNs };
-    return { ...contextOf(data), seamless };
+    return { ...testSelectContext(data), seamless };
   };
   if (likeWhole.includes(text)) {
-    const plain = await rowsOf(statement, contextOf(data));
+    const plain = await rowsOf(statement, testSelectContext(data));
     assert.deepEqual(await rowsOf(statement, within(FIRST, END, LONG_GAP)), plain, text);
   }
   const gapNs = random.below(2) === 0 ? SHORT_GAP : LONG_GAP;
@@ -110,6 +110,7 @@ async function check(text: string, random: SeededRandom): Promise<void> {
 test("a seamless SELECT does not depend on its spans, and findAffectedWindows() misses no change", async () => {
   for (const seed of seeds(3, 100)) {
     const random = new SeededRandom(seed);
-    for (const text of [...likeWhole, ...others]) await replayable(seed, () => check(text, random));
+    for (const text of [...likeWhole, ...others])
+      await reportSeedOnFailure(seed, () => check(text, random));
   }
 });

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryData } from "../../test/support/influxql/memory-data.ts";
-import { contextOf } from "../../test/support/influxql/select-testing.ts";
+import { MemorySelectData } from "../../test/support/influxql/memory-data.ts";
+import { testSelectContext } from "../../test/support/influxql/select-testing.ts";
 import { parseQuery } from "./parse.ts";
 import { listGroups, findAffectedWindows } from "./survey-select.ts";
 
 test("findAffectedWindows() extends exactly to the neighboring values that functions compare", async () => {
-  const data = new MemoryData();
+  const data = new MemorySelectData();
   data.addPolicy("db", "rp");
   for (const time of [1, 31, 61, 91, 121]) data.write("db", "rp", `m,host=a v=1 ${time}`);
-  const context = { ...contextOf(data), seamless: { from: 30n, to: 40n, gapNs: 100n } };
+  const context = { ...testSelectContext(data), seamless: { from: 30n, to: 40n, gapNs: 100n } };
   const by = "FROM m GROUP BY time(10ns), host";
   const cases = {
     [`sum(v) ${by}`]: [30n, 40n],

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { dayMs, openLibrary, quietly } from "../../test/support/library-database.ts";
+import { dayMs, openLibrary, ignoreFailures } from "../../test/support/library-database.ts";
 import { defineJob } from "./define-job.ts";
 
 const job = defineJob<number, number>("t", { retry: { attempts: 1 } });
@@ -8,7 +8,7 @@ const job = defineJob<number, number>("t", { retry: { attempts: 1 } });
 test("workMany() passes full batches, delays a partial batch, and fails jobs individually", async (t) => {
   const db = await openLibrary(t);
   const sizes: number[] = [];
-  db.jobs.workMany(job, { size: 4, waitMs: 1000, ...quietly }, (jobs) => {
+  db.jobs.workMany(job, { size: 4, waitMs: 1000, ...ignoreFailures }, (jobs) => {
     sizes.push(jobs.length);
     return jobs.map(({ data }) => (data === 3 ? new Error("Not three") : 2 * data));
   });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { itemsOf, openLibrary } from "../../test/support/library-database.ts";
+import { collectItems, openLibrary } from "../../test/support/library-database.ts";
 import { CronosError } from "../base/errors.ts";
 import type { EventDelivery } from "../engine/events/events-api.ts";
 import { defineJob } from "./define-job.ts";
@@ -13,7 +13,7 @@ test("children() yields all pages, and nothing for a job that is not a join", as
   const total = defineJob<void, unknown[]>("total");
   db.jobs.work(part, { concurrency: 50 }, (n) => n);
   db.jobs.work(total, {}, async (_, { children }) => {
-    return (await itemsOf(children())).map(({ result }) => result);
+    return (await collectItems(children())).map(({ result }) => result);
   });
   const numbers = Array.from({ length: 1001 }, (_, n) => n);
   const join = await db.jobs.batch(
@@ -32,5 +32,5 @@ test("children() reads a page again after a lost connection", async () => {
   const listBatchChildren = async () => (failures[0] ? Promise.reject(failures.pop()) : { items });
   const store = { data: () => ({ events: { listBatchChildren } }) } as unknown as JobStore;
   const event = { meta: { "cronos.batch": "b" } } as unknown as EventDelivery;
-  assert.deepEqual(await itemsOf(new JobRun(store, event, {}).children()), items);
+  assert.deepEqual(await collectItems(new JobRun(store, event, {}).children()), items);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
-import { dayMs, openLibrary, quietly } from "../../test/support/library-database.ts";
+import { dayMs, openLibrary, ignoreFailures } from "../../test/support/library-database.ts";
 import { defineJob } from "./define-job.ts";
 
 test("a job's policy overrides its type's, which also covers plain events", async (t) => {
@@ -9,7 +9,7 @@ test("a job's policy overrides its type's, which also covers plain events", asyn
   const start = db.clock.now();
   const job = defineJob("t", { retry: { attempts: 8, backoffMs: 10, maxBackoffMs: 40 } });
   const times: Record<string, unknown[]> = { own: [], plain: [] };
-  db.jobs.work(job, quietly, (_, { id, isLastAttempt }) => {
+  db.jobs.work(job, ignoreFailures, (_, { id, isLastAttempt }) => {
     times[id]?.push(db.clock.now() - start, ...(isLastAttempt ? ["last"] : []));
     throw new Error("No");
   });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, encoded } from "../../test/support/documents-fixture.ts";
-import { ofAll } from "../../test/support/large-value-cases.ts";
-import { pausedResults } from "../../test/support/paused-steps.ts";
+import { documentOf, encodeObject } from "../../test/support/documents-fixture.ts";
+import { pipelineOverAllValues } from "../../test/support/large-value-cases.ts";
+import { runPipelineAssertingPauses } from "../../test/support/paused-steps.ts";
 import { must } from "../base/assert.ts";
 import { workMeter } from "../base/work-meter.ts";
 import { checkCombiningMarks } from "./collation-limits.ts";
@@ -12,9 +12,9 @@ const groups = [{ $group: { _id: "$v" } }, { $count: "n" }];
 
 function run(stages: readonly unknown[], values: readonly unknown[], spec: object) {
   const collation = makeCollation(documentOf({ locale: "en", ...spec }));
-  return pausedResults(
+  return runPipelineAssertingPauses(
     stages,
-    values.map((v, n) => encoded({ n, v })),
+    values.map((v, n) => encodeObject({ n, v })),
     collation,
   );
 }
@@ -58,7 +58,10 @@ test("strength 5 normalizes with pauses, and has a limit in a sort", () => {
   const texts = ["é😀", "e\u0301😀"].map((each) => each.repeat(300_000));
   const spec = { strength: 5 };
   assert.deepEqual(run(groups, texts, spec), [1]);
-  assert.deepEqual(run(ofAll({ $cmp: [{ $first: "$all" }, { $last: "$all" }] }), texts, spec), [0]);
+  assert.deepEqual(
+    run(pipelineOverAllValues({ $cmp: [{ $first: "$all" }, { $last: "$all" }] }), texts, spec),
+    [0],
+  );
   assert.throws(() => run([{ $sort: { v: 1 } }], texts, spec), /strength 5: .* most 1048576/);
 });
 

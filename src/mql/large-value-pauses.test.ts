@@ -2,7 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson, documentOf } from "../../test/support/documents-fixture.ts";
 import { assertQueriesPause } from "../../test/support/large-value-cases.ts";
-import { LENGTH, paused, pausedResults } from "../../test/support/paused-steps.ts";
+import {
+  LARGE_VALUE_LENGTH,
+  runAssertingPauses,
+  runPipelineAssertingPauses,
+} from "../../test/support/paused-steps.ts";
 import { testContext } from "../../test/support/pipeline-cases.ts";
 import { workMeter } from "../base/work-meter.ts";
 import type { BsonDocument } from "../bson/types.ts";
@@ -13,7 +17,7 @@ import { compileFilter } from "./filter/compile-filter.ts";
 import { runOrAbandon, WORK_PER_SLICE } from "./pauses.ts";
 import { valuesAt } from "./values-at.ts";
 
-const numbers = Array.from({ length: LENGTH }, (_, at) => at);
+const numbers = Array.from({ length: LARGE_VALUE_LENGTH }, (_, at) => at);
 const fields = Object.fromEntries(numbers.map((at) => [`f${at}`, at]));
 
 test("queries pause inside of a long array", () => {
@@ -25,7 +29,7 @@ test("compareInSteps() pauses in a common prefix, and finds the difference after
   const values = ends.map((end) => bson({ numbers, ...end }));
   for (const [at, a] of values.entries()) {
     for (const [other, b] of values.entries()) {
-      paused(compareInSteps(a, b), "compareInSteps", 2 * WORK_PER_SLICE);
+      runAssertingPauses(compareInSteps(a, b), "compareInSteps", 2 * WORK_PER_SLICE);
       assert.equal(Math.sign(runOrAbandon(compareInSteps(a, b))), Math.sign(at - other));
     }
   }
@@ -35,9 +39,9 @@ test("$sort and distinct pause between the elements of a long array", () => {
   const documents = [0, 1].map((n) => {
     return encodeDocument(documentOf({ n, rows: numbers.map((at) => ({ a: at + n })) }));
   });
-  assert.deepEqual(pausedResults([{ $sort: { "rows.a": -1 } }], documents), [1, 0]);
+  assert.deepEqual(runPipelineAssertingPauses([{ $sort: { "rows.a": -1 } }], documents), [1, 0]);
   for (const path of ["rows.a", "rows.7"]) {
-    const found = paused(distinctEntries(documents, path, undefined), path);
+    const found = runAssertingPauses(distinctEntries(documents, path, undefined), path);
     assert.deepEqual(
       found.map(({ value }) => value),
       documents.flatMap((d) => valuesAt(d, path)),
@@ -51,8 +55,8 @@ test("a filter reads a large value only up to the first difference", () => {
     [{ f0: 0 }, false, 100],
     [{ $gt: { f0: 0 } }, true, 100],
     [{ $in: [{ f0: 1 }, { f0: 0 }, 5] }, false, 100],
-    [fields, true, LENGTH + 100],
-    [{ $in: [{ f0: 1 }, fields, { f0: 0 }, [1]] }, true, LENGTH + 100],
+    [fields, true, LARGE_VALUE_LENGTH + 100],
+    [{ $in: [{ f0: 1 }, fields, { f0: 0 }, [1]] }, true, LARGE_VALUE_LENGTH + 100],
   ] as const) {
     const { matches } = compileFilter(bson({ v }) as BsonDocument, testContext);
     const before = workMeter.done;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, encoded } from "../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../test/support/documents-fixture.ts";
 import { workMeter } from "../base/work-meter.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
 import { ATTEMPT_WORK_MAX, computeWithPauses, withPauses } from "./pauses.ts";
@@ -30,8 +30,8 @@ const cases = [
 test("a search pauses, and other searches can use its pattern meanwhile", () => {
   for (const [given, a, expected] of cases) {
     const { matches } = compileFilter(documentOf(given), { now: 0 });
-    const steps = computeWithPauses(matches, encoded({ a }));
-    const other = encoded({ a: `${bits.slice(100, 400)}x aaa` });
+    const steps = computeWithPauses(matches, encodeObject({ a }));
+    const other = encodeObject({ a: `${bits.slice(100, 400)}x aaa` });
     for (let pauses = 0; ; pauses++) {
       const before = workMeter.done;
       const { done, value } = withPauses(undefined, () => steps.next());

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import {
   commonPatterns,
   firstMatch,
-  isExplosive,
+  exceedsBacktrackLimit,
   patternTexts,
 } from "../../test/support/patterns.ts";
 import { rounds } from "../../test/support/torture.ts";
@@ -19,7 +19,7 @@ test("a pattern finds what JavaScript finds", () => {
   const texts = fc.array(patternTexts, { minLength: 4, maxLength: 4 });
   const property = fc.property(patterns, flags, texts, (pattern, options, some) => {
     for (const text of some) {
-      fc.pre(!isExplosive(pattern, text, options));
+      fc.pre(!exceedsBacktrackLimit(pattern, text, options));
       const wanted = new RegExp(pattern, `${options}u`).exec(text)?.[0];
       assert.equal(firstMatch(pattern, text, options)?.[0], wanted);
       const isFound = compilePattern(new BsonRegex(pattern, options)).test(text);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { sourcesOf, testContext } from "../../test/support/pipeline-cases.ts";
+import { pipelineSourcesOf, testContext } from "../../test/support/pipeline-cases.ts";
 import { bson } from "../../test/support/documents-fixture.ts";
 import { isCronosError } from "../base/errors.ts";
 import { workMeter } from "../base/work-meter.ts";
@@ -133,7 +133,7 @@ interface Outcome {
 
 /** `onPause` is called wherever a real consumer would check the clock. */
 function run(stages: readonly unknown[], context: QueryContext, onPause = () => {}): Outcome {
-  const sources = sourcesOf({ o: `[{"_id":1,"next":2},{"_id":2,"next":[1,3]}]` }, context);
+  const sources = pipelineSourcesOf({ o: `[{"_id":1,"next":2},{"_id":2,"next":[1,3]}]` }, context);
   const results: Buffer[] = [];
   let most = 0;
   let last = workMeter.done;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { createTraceState, defaultTextMapGetter, ROOT_CONTEXT, trace } from "@opentelemetry/api";
 import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import fc from "fast-check";
-import { caller } from "../../test/support/recorded-spans.ts";
+import { exampleTraceContext } from "../../test/support/recorded-spans.ts";
 import { parseTraceContext, traceFields } from "./trace-context.ts";
 
 const digits = (length: number) =>
@@ -35,17 +35,18 @@ test("parseTraceContext() reads a traceparent as the SDK does", () => {
 });
 
 test("traceFields() writes what was read", () => {
-  const { traceparent, tracestate } = caller;
-  const read = parseTraceContext(caller) ?? assert.fail("Not read");
+  const { traceparent, tracestate } = exampleTraceContext;
+  const read = parseTraceContext(exampleTraceContext) ?? assert.fail("Not read");
   assert.deepEqual(traceFields(read), { traceparent, tracestate });
 });
 
 test("traceFields() writes only what a header can hold, whatever the state is", () => {
-  const read = parseTraceContext(caller) ?? assert.fail("Not read");
+  const read = parseTraceContext(exampleTraceContext) ?? assert.fail("Not read");
   fc.assert(
     fc.property(fc.string({ unit: "binary", size: "+1" }), (text) => {
       const sent =
-        parseTraceContext({ ...caller, tracestate: `a=b,c=${text}` }) ?? assert.fail("Not read");
+        parseTraceContext({ ...exampleTraceContext, tracestate: `a=b,c=${text}` }) ??
+        assert.fail("Not read");
       const set = { ...read, traceState: createTraceState().set("a", text) };
       for (const each of [sent, set]) {
         assert.match(traceFields(each).tracestate ?? "", /^[ -~]{0,512}$/);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { failureOf, RecordedSpans } from "../../test/support/recorded-spans.ts";
+import { spanErrorType, RecordedSpans } from "../../test/support/recorded-spans.ts";
 import { CronosError } from "../base/errors.ts";
 import { RealClock } from "./real-clock.ts";
 import { inSpan, bindToCurrentTrace, isTracing, recordingSpan, untraced } from "./tracing.ts";
@@ -20,7 +20,7 @@ test("inSpan() records the type of an error but not its message", async (t) => {
       (got) => got === error,
     );
   }
-  assert.deepEqual(spans.all.map(failureOf), ["NOT_FOUND", "TypeError", "_OTHER"]);
+  assert.deepEqual(spans.all.map(spanErrorType), ["NOT_FOUND", "TypeError", "_OTHER"]);
   assert.doesNotMatch(spans.text, /secret/);
 });
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { memoryEngine } from "../../test/support/memory-engine.ts";
-import { closed, PipeClient } from "../../test/support/pipe-client.ts";
-import { request } from "../../test/support/resp-connection.ts";
+import { closedReply, PipeClient } from "../../test/support/pipe-client.ts";
+import { encodeRespRequest } from "../../test/support/resp-connection.ts";
 import { untilEqual } from "../../test/support/until.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import type { ClientSocket, OpenPort } from "./open-port.ts";
@@ -49,7 +49,7 @@ test("a resumed connection keeps its user, namespace and settings", async (t) =>
   await handOver();
   assert.deepEqual(await client.raw(...reads), before);
   await handOver("ACL DELUSER ann");
-  assert.equal(await client.call("GET k"), closed);
+  assert.equal(await client.call("GET k"), closedReply);
 });
 
 test("a resumed connection that has not logged in still needs to", async (t) => {
@@ -61,7 +61,7 @@ test("a resumed connection that has not logged in still needs to", async (t) => 
 
 test("a request runs once, wherever a handover cuts it", async (t) => {
   const { client, handOver } = await changingPort(t);
-  const bytes = Buffer.from(request("INCRBY ké 1"), "latin1");
+  const bytes = Buffer.from(encodeRespRequest("INCRBY ké 1"), "latin1");
   const listeners = client.socket.listenerCount("close");
   for (let at = 1; at <= bytes.length; at++) {
     client.socket.push(bytes.subarray(0, at));

@@ -5,13 +5,13 @@ import type { AddressInfo, Socket } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { connect as connectTls } from "node:tls";
-import { Authority } from "../../test/support/certificates.ts";
+import { CertificateAuthority } from "../../test/support/certificates.ts";
 import { until } from "../../test/support/until.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { TlsPort } from "./tls-port.ts";
 import type { TlsCredentials } from "./tls-port.ts";
 
-const authority = new Authority();
+const authority = new CertificateAuthority();
 
 function newContent(): TlsCredentials {
   const { cert, key } = authority.issue();

@@ -4,26 +4,26 @@ import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { Authority, writeFiles } from "../../test/support/certificates.ts";
-import type { Issued } from "../../test/support/certificates.ts";
+import { CertificateAuthority, writePemFiles } from "../../test/support/certificates.ts";
+import type { IssuedCertificate } from "../../test/support/certificates.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { Certificate } from "./certificate.ts";
 
 const start = Date.UTC(2030, 0, 1);
 const minute = 60_000;
 const day = 86_400_000;
-const authority = new Authority();
+const authority = new CertificateAuthority();
 
 /** Creates a certificate that is valid for this many days from the clock's start. */
-function issue(days: number): Issued {
+function issue(days: number): IssuedCertificate {
   return authority.issue({ from: start, to: start + days * day });
 }
 
-function serve(t: TestContext, issued: Issued) {
+function serve(t: TestContext, issued: IssuedCertificate) {
   const clock = new SimulatedClock(start);
   const logged: string[] = [];
   const log = (_details: object, text: string): void => void logged.push(text);
-  const files = writeFiles(t, issued);
+  const files = writePemFiles(t, issued);
   const parts = { clock, log: { info: log, warn: log, error: log } };
   const certificate = new Certificate({ ...files, isOnly: false }, parts);
   t.after(() => certificate.close());
@@ -58,7 +58,7 @@ test("Certificate notices new files, and keeps the old ones while one is missing
 });
 
 test("Certificate reads a pipe once", async (t) => {
-  const files = writeFiles(t, issue(90));
+  const files = writePemFiles(t, issue(90));
   const logged: string[] = [];
   const log = (_details: object, text: string): void => void logged.push(text);
   const clock = new SimulatedClock(start);
@@ -86,7 +86,7 @@ test("Certificate.reload() always reports its outcome", (t) => {
 test("Certificate.reload() switches to other files, unless they are invalid", (t) => {
   const { certificate } = serve(t, issue(90));
   const before = certificate.validTo;
-  const files = writeFiles(t, issue(200));
+  const files = writePemFiles(t, issue(200));
   assert.throws(() => certificate.reload({ ...files, key: files.cert }), /Invalid tls-key/);
   assert.throws(() => certificate.reload({ ...files, key: dirname(files.key) }), /regular files/);
   certificate.reload();

@@ -5,13 +5,13 @@ import type { AddressInfo, Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { connect as connectTls } from "node:tls";
-import { Authority } from "../../test/support/certificates.ts";
+import { CertificateAuthority } from "../../test/support/certificates.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { probeResponder } from "./probe-responder.ts";
 
 for (const isOnly of [false, true]) {
   test(`probeResponder() serves paused sockets with TLS, tls-only ${isOnly}`, async (t) => {
-    const authority = new Authority();
+    const authority = new CertificateAuthority();
     const { cert, key } = authority.issue();
     const tls = { content: { cert: Buffer.from(cert), key: Buffer.from(key) }, isOnly };
     const clock = new RealClock();

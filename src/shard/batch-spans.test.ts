@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hrTimeToMilliseconds as ms } from "@opentelemetry/core";
-import { failureOf, RecordedSpans } from "../../test/support/recorded-spans.ts";
+import { spanErrorType, RecordedSpans } from "../../test/support/recorded-spans.ts";
 import { bytes, openTestShard } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
 import { recordingSpan } from "../ports/tracing.ts";
@@ -41,7 +41,7 @@ test("a lost record is an error in the trace of every request that waits for it"
   log.failNext(new CronosError("IO", "Disk is gone"));
   const request = await spans.around("a", () => assert.rejects(write(shard)));
   assert.equal(spans.tree(request), "a(log append)");
-  assert.deepEqual(spans.children(request).map(failureOf), ["IO"]);
+  assert.deepEqual(spans.children(request).map(spanErrorType), ["IO"]);
 });
 
 test("a span gets one child span per record, up to a limit", async (t) => {

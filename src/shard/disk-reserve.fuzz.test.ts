@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seeds } from "../../test/support/torture.ts";
-import { KiB, TestDisk, isFull, put, settle } from "../../test/support/full-disk.ts";
+import {
+  KiB,
+  TestDisk,
+  isDiskFullError,
+  putSizedRow,
+  advanceAndSettle,
+} from "../../test/support/full-disk.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import type { Snapshot } from "../store/base-tree.ts";
 
@@ -17,7 +23,7 @@ test("DiskReserve: whatever is written and deleted, the disk never runs out", as
       const size = 1 + random.below(12 * KiB);
       const dice = random.below(100);
       if (dice < 70) {
-        const stored = await put(parts, key, size).then(() => true, isFull);
+        const stored = await putSizedRow(parts, key, size).then(() => true, isDiskFullError);
         if (stored && parts.shard.durable.get(key)?.length === size) rows.set(key, size);
       } else if (dice < 72) {
         readers.push(parts.shard.snapshot());
@@ -27,7 +33,7 @@ test("DiskReserve: whatever is written and deleted, the disk never runs out", as
         await parts.shard.execute((tx) => tx.delete(key));
         rows.delete(key);
       } else if (dice === 98) {
-        await settle(parts, 250);
+        await advanceAndSettle(parts, 250);
       } else {
         readers.splice(0).forEach((reader) => reader.release());
         await parts.shard.close();

@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { KiB, TestDisk, isFull, put, settle } from "../../test/support/full-disk.ts";
+import {
+  KiB,
+  TestDisk,
+  isDiskFullError,
+  putSizedRow,
+  advanceAndSettle,
+} from "../../test/support/full-disk.ts";
 import { hasCode } from "../../test/support/test-shard.ts";
 import type { TestShard } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
@@ -9,9 +15,9 @@ import { CronosError } from "../base/errors.ts";
 async function fill(parts: TestShard, prefix: string): Promise<number> {
   for (let count = 0; ; count++) {
     try {
-      await put(parts, `${prefix}${count}`);
+      await putSizedRow(parts, `${prefix}${count}`);
     } catch (error) {
-      assert.ok(isFull(error), String(error));
+      assert.ok(isDiskFullError(error), String(error));
       return count;
     }
   }
@@ -25,11 +31,11 @@ test("DiskReserve rejects writes before the disk is full, and accepts them after
     const count = await fill(parts, "a");
     assert.ok(count > 180, `${count} rows of 4 KiB in 1 MiB`);
     assert.ok((await disk.freeBytes()) > 64 * KiB);
-    await settle(parts, 5000);
-    await assert.rejects(put(parts, "small", 1), isFull);
+    await advanceAndSettle(parts, 5000);
+    await assert.rejects(putSizedRow(parts, "small", 1), isDiskFullError);
     assert.match(shard.cause?.message ?? "", /^Disk is full: the remaining \d+ KB .* delete data/);
     await shard.execute((tx) => tx.deleteRange("a", "b"));
-    await settle(parts);
+    await advanceAndSettle(parts);
     assert.equal(shard.cause, undefined);
     assert.ok((await disk.freeBytes()) > 900 * KiB, "what was deleted is given back soon");
   }
@@ -43,7 +49,7 @@ test("DiskReserve keeps enough space to delete the rows one by one", async () =>
   const parts = await disk.open();
   const count = await fill(parts, "a");
   for (let n = 0; n < count; n++) await parts.shard.execute((tx) => tx.delete(`a${n}`));
-  await settle(parts);
+  await advanceAndSettle(parts);
   assert.equal(disk.storage.rows.size, 0);
   assert.equal(parts.shard.cause, undefined);
 });
@@ -61,40 +67,40 @@ test("DiskReserve: useReserve() allows a write that will free space later", asyn
 test("DiskReserve notices when other programs use or free disk space", async () => {
   const disk = new TestDisk();
   const parts = await disk.open();
-  await put(parts, "a");
+  await putSizedRow(parts, "a");
   disk.otherBytes = disk.totalBytes;
   await parts.clock.advance(1001);
-  await put(parts, "b");
-  await settle(parts);
-  await assert.rejects(put(parts, "c"), isFull);
+  await putSizedRow(parts, "b");
+  await advanceAndSettle(parts);
+  await assert.rejects(putSizedRow(parts, "c"), isDiskFullError);
   disk.otherBytes = 0;
-  await settle(parts);
-  await put(parts, "c");
+  await advanceAndSettle(parts);
+  await putSizedRow(parts, "c");
 });
 
 test("DiskReserve reports how much to free when other programs have used up the reserve", async () => {
   const disk = new TestDisk();
   disk.totalBytes = 64 * KiB * KiB;
   const parts = await disk.open();
-  await put(parts, "a");
+  await putSizedRow(parts, "a");
   disk.otherBytes = await disk.freeBytes();
   await parts.clock.advance(1001);
-  await put(parts, "b");
-  await settle(parts);
-  await assert.rejects(put(parts, "c"), /free about 2 MB outside the database/);
+  await putSizedRow(parts, "b");
+  await advanceAndSettle(parts);
+  await assert.rejects(putSizedRow(parts, "c"), /free about 2 MB outside the database/);
   disk.otherBytes -= 2 * KiB * KiB;
-  await settle(parts);
-  await put(parts, "c");
+  await advanceAndSettle(parts);
+  await putSizedRow(parts, "c");
 });
 
 test("DiskReserve: an append that runs out of space marks the disk as full at once", async () => {
   const disk = new TestDisk();
   const parts = await disk.open();
   disk.log.failNext(new CronosError("DISK_FULL", "Disk is full: simulated"));
-  await assert.rejects(put(parts, "a"), isFull);
-  await assert.rejects(put(parts, "a"), isFull);
-  await settle(parts);
-  await put(parts, "a");
+  await assert.rejects(putSizedRow(parts, "a"), isDiskFullError);
+  await assert.rejects(putSizedRow(parts, "a"), isDiskFullError);
+  await advanceAndSettle(parts);
+  await putSizedRow(parts, "a");
   assert.deepEqual(disk.states, ["DISK_FULL", undefined]);
 });
 
@@ -102,17 +108,17 @@ test("DiskReserve: a shard opens on a full disk, and a deletion frees space", as
   const disk = new TestDisk();
   // A database without a reserve can leave rows in the log that do not fit into the base tree.
   const before = await disk.open({ disk: undefined, memtableBytesMax: 2048 * KiB });
-  for (let n = 0; n < 240; n++) await put(before, `a${n}`);
+  for (let n = 0; n < 240; n++) await putSizedRow(before, `a${n}`);
   await before.shard.close();
   disk.totalBytes -= (await disk.freeBytes()) - 20 * KiB;
   const parts = await disk.open({}, before.clock);
   assert.equal([...parts.shard.durable.range("", undefined)].length, 240);
-  await assert.rejects(put(parts, "b"), isFull);
-  await settle(parts);
-  await assert.rejects(put(parts, "b"), isFull);
+  await assert.rejects(putSizedRow(parts, "b"), isDiskFullError);
+  await advanceAndSettle(parts);
+  await assert.rejects(putSizedRow(parts, "b"), isDiskFullError);
   await parts.shard.execute((tx) => tx.deleteRange("", undefined));
-  await settle(parts);
-  await put(parts, "b");
+  await advanceAndSettle(parts);
+  await putSizedRow(parts, "b");
 });
 
 /** Overwrites 20 rows of 4 KiB repeatedly, and returns the lowest free space that was seen. */
@@ -132,7 +138,7 @@ test("DiskReserve aborts a long-running reader before its snapshot fills the dis
   const parts = await disk.open({ onSnapshotEnded: ({ message }) => ended.push(message) });
   const { shard } = parts;
   await overwrite(disk, parts);
-  await put(parts, "b");
+  await putSizedRow(parts, "b");
   const changed = shard.begin();
   const same = shard.begin();
   const query = shard.snapshot();
@@ -158,7 +164,7 @@ test("DiskReserve does not abort readers when the disk is filled by data", async
   const query = parts.shard.snapshot();
   transaction.get("a1");
   await parts.shard.execute((tx) => tx.deleteRange("a1", "a10"));
-  await settle(parts);
+  await advanceAndSettle(parts);
   assert.ok(parts.storage.pinnedBytes > 0);
   assert.equal(transaction.get("a1")?.length, 4 * KiB);
   assert.equal(query.get("a1")?.length, 4 * KiB);
@@ -168,15 +174,15 @@ test("DiskReserve mentions a long-running reader when an append runs out of spac
   const disk = new TestDisk();
   disk.totalBytes *= 8;
   const parts = await disk.open();
-  await put(parts, "a", 2 ** 20);
+  await putSizedRow(parts, "a", 2 ** 20);
   await parts.shard.flush();
   const transaction = parts.shard.begin();
   transaction.get("a");
-  await put(parts, "a", 2 ** 20);
+  await putSizedRow(parts, "a", 2 ** 20);
   await parts.shard.flush();
   await parts.clock.advance(40_000);
   disk.log.failNext(new CronosError("DISK_FULL", "Disk is full: simulated"));
-  await assert.rejects(put(parts, "b"), isFull);
+  await assert.rejects(putSizedRow(parts, "b"), isDiskFullError);
   const named = /a transaction or query open for 40 s prevents the reuse of 1 MB: end it, or del/;
   assert.match(parts.shard.cause?.message ?? "", named);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hasCode, openTestShard, rowsOf, turn } from "../../test/support/test-shard.ts";
+import { hasCode, openTestShard, formatRows, nextTick } from "../../test/support/test-shard.ts";
 import type { TestShard } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
@@ -24,7 +24,7 @@ test("Flusher moves full memtables to the base tree and trims the log", async ()
   const parts = await openTestShard({ memtableBytesMax: 64 * KiB, onFlush: () => flushes++ });
   const { shard, log, storage } = parts;
   for (let k = 0; k < 200; k++) await put(parts, `${k}`, KiB);
-  await turn();
+  await nextTick();
   assert.ok(flushes >= 3, `${flushes} flushes`);
   assert.ok(shard.stats.memtableBytes < 128 * KiB, `${shard.stats.memtableBytes} bytes in memory`);
   assert.ok(storage.rows.size > 100);
@@ -35,7 +35,7 @@ test("Flusher moves full memtables to the base tree and trims the log", async ()
 test("Flusher also runs when a few rows have produced a long log", async () => {
   const parts = await openTestShard({ memtableBytesMax: 64 * KiB });
   for (let k = 0; k < 1000; k++) await put(parts, "same", KiB);
-  await turn();
+  await nextTick();
   const { bytes: logBytes } = await parts.log.stats();
   assert.ok(logBytes < 300 * KiB, `${logBytes} bytes are still in the log`);
 });
@@ -53,7 +53,7 @@ test("Shard.flush() writes everything, empties the log, and frees the memory at 
   const { durable } = shard;
   assert.ok(durable instanceof LayeredView);
   assert.equal(durable.top.entryCount, 0, "the idle shard holds nothing of what was flushed");
-  assert.equal(rowsOf(shard.durable), `a=v b=${"v".repeat(100)}`);
+  assert.equal(formatRows(shard.durable), `a=v b=${"v".repeat(100)}`);
   await shard.flush();
   assert.equal(storage.appliedIndex, 2);
 });
@@ -85,9 +85,9 @@ test("Flusher retains the configured amount of log, and no more", async () => {
 test("Shard.flush() while another flush runs covers the newest rows", async () => {
   const parts = await openTestShard({ memtableBytesMax: 4 * KiB });
   const { shard, storage } = parts;
-  storage.faults = { beforeSlice: turn };
+  storage.faults = { beforeSlice: nextTick };
   for (let k = 0; k < 8; k++) void put(parts, `${k}`, 2 * KiB);
-  await turn();
+  await nextTick();
   await put(parts, "last");
   await shard.flush();
   assert.equal(storage.rows.size, 9);
@@ -100,7 +100,7 @@ test("Shard.flush() throws on failure, keeps the rows, and retries", async () =>
   await put(parts, "a");
   storage.faults = { beforeSlice: fail("DISK_FULL") };
   await assert.rejects(shard.flush(), hasCode("DISK_FULL"));
-  assert.equal(rowsOf(shard.durable), "a=v");
+  assert.equal(formatRows(shard.durable), "a=v");
   await clock.advance(3000);
   assert.deepEqual(errors, ["DISK_FULL", "DISK_FULL", "DISK_FULL", "DISK_FULL"]);
   storage.faults = {};
@@ -125,7 +125,7 @@ test("Shard rejects writes with the cause while the base tree keeps failing", as
     hasCode("READ_ONLY"),
   );
   assert.equal(shard.cause?.message, "simulated");
-  assert.equal(rowsOf(shard.durable), "a=v b=v");
+  assert.equal(formatRows(shard.durable), "a=v b=v");
   storage.faults = {};
   await clock.advance(1000);
   await put(parts, "c");
@@ -159,7 +159,7 @@ test("Shard.execute() waits when two memtables wait for the base tree", async ()
       await shard.execute((tx) => void tx.reserve(`${executed}`, KiB));
     }
   })();
-  for (let k = 0; k < 200; k++) await turn();
+  for (let k = 0; k < 200; k++) await nextTick();
   assert.ok(executed > 20 && executed < 40, `${executed} ran`);
   storage.faults = {};
   release?.();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, hasCode, openTestShard, rowsOf } from "../../test/support/test-shard.ts";
+import { bytes, hasCode, openTestShard, formatRows } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import type { MemoryLog } from "../log/memory/memory-log.ts";
@@ -36,18 +36,18 @@ test("Follower has the leader's rows, in memory and in the base tree", async () 
       if (round % 10 === 9) tx.deleteRange("r", `r${round - 3}`);
     });
     await catchUp(follower, log);
-    assert.equal(rowsOf(follower.view), rowsOf(shard.durable));
+    assert.equal(formatRows(follower.view), formatRows(shard.durable));
     assert.equal(follower.index, shard.durableIndex);
   }
   assert.ok(replica.base.appliedIndex > 0, "rows were written to the base tree on the way");
   const held = follower.snapshot();
-  const before = rowsOf(held);
+  const before = formatRows(held);
   await shard.execute((tx) => tx.deleteRange("", undefined));
   await catchUp(follower, log);
   await follower.flush();
-  assert.equal(rowsOf(held), before);
+  assert.equal(formatRows(held), before);
   held.release();
-  assert.equal(rowsOf(openMemoryTree(storage)), "");
+  assert.equal(formatRows(openMemoryTree(storage)), "");
   await follower.close();
 });
 
@@ -63,7 +63,7 @@ test("a replica goes from a follower to a shard and back, and stays open", async
 
   const { base } = replica;
   const { shard } = await openTestShard({ base, replica }, { log: first.log, clock });
-  assert.equal(rowsOf(shard.durable), "a=1 b=2");
+  assert.equal(formatRows(shard.durable), "a=1 b=2");
   await shard.execute((tx) => tx.put("c", bytes("3")));
   first.log.failNext(new CronosError("IO", "broken"));
   await assert.rejects(
@@ -74,7 +74,7 @@ test("a replica goes from a follower to a shard and back, and stays open", async
   assert.equal(replica.index, 3);
 
   follower = new Follower({ replica, clock });
-  assert.equal(rowsOf(follower.view), "a=1 b=2 c=3");
+  assert.equal(formatRows(follower.view), "a=1 b=2 c=3");
   await follower.close();
 });
 
@@ -82,7 +82,7 @@ test("a shard that is no longer the leader rejects reads and operations", async 
   const leadership = { isHeld: true };
   const { shard } = await openTestShard({ leadership }, { clock });
   await shard.execute((tx) => tx.put("a", bytes("1")));
-  assert.equal(rowsOf(shard.current), "a=1");
+  assert.equal(formatRows(shard.current), "a=1");
   leadership.isHeld = false;
   const refused = hasCode("UNAVAILABLE");
   assert.throws(() => shard.current, refused);
@@ -94,6 +94,6 @@ test("a shard that is no longer the leader rejects reads and operations", async 
     notRun,
   );
   leadership.isHeld = true;
-  assert.equal(rowsOf(shard.current), "a=1");
+  assert.equal(formatRows(shard.current), "a=1");
   await shard.close();
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, hasCode, openTestShard, rowsOf, text } from "../../test/support/test-shard.ts";
+import { bytes, hasCode, openTestShard, formatRows, text } from "../../test/support/test-shard.ts";
 import { logIndex } from "../base/ids.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
@@ -28,15 +28,15 @@ test("FollowerShard serves the same state until it is refreshed, even across flu
   const { tip } = following;
   const seen: string[] = [];
   following.attach({ rebuild: (view) => void seen.push(text(view.get("k1"))) });
-  const first = rowsOf(shard.durable);
+  const first = formatRows(shard.durable);
   const held = following.snapshot();
   for (const value of ["2", "3", "4", "5"]) await write(value);
-  assert.equal(rowsOf(tip), first);
+  assert.equal(formatRows(tip), first);
   following.refresh();
-  assert.equal(rowsOf(tip), rowsOf(shard.durable));
+  assert.equal(formatRows(tip), formatRows(shard.durable));
   assert.equal(following.durableIndex, shard.durableIndex);
   assert.deepEqual(seen, ["5"]);
-  assert.equal(rowsOf(held), first);
+  assert.equal(formatRows(held), first);
   held.release();
   held.release();
   // A refresh can be expensive, so it is not repeated at once.

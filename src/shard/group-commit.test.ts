@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, hasCode, openTestShard, rowsOf, turn } from "../../test/support/test-shard.ts";
+import {
+  bytes,
+  hasCode,
+  openTestShard,
+  formatRows,
+  nextTick,
+} from "../../test/support/test-shard.ts";
 import type { TestShard } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
@@ -64,7 +70,7 @@ test("GroupCommit collects operations while a record is in flight", async () => 
   parts.log.hold();
   for (const key of ["a", "b", "c", "d"]) {
     put(parts, key);
-    await turn();
+    await nextTick();
   }
   assert.equal(parts.shard.stats.inFlight, 1);
   parts.log.release();
@@ -78,7 +84,7 @@ test("GroupCommit seals large batches up to inFlightMax, then applies backpressu
   log.hold();
   for (const key of ["a", "b", "c", "d", "e", "f"]) {
     put(parts, key, MiB);
-    await turn();
+    await nextTick();
   }
   assert.equal(shard.stats.inFlight, log.inFlightMax);
   assert.equal(shard.room(), undefined);
@@ -111,7 +117,7 @@ test("GroupCommit without grouping slows callers down, then refuses", async () =
     await shard.execute((tx) => tx.put(`${number}`, bytes("1")));
     executed++;
   });
-  await turn();
+  await nextTick();
   assert.equal(shard.stats.inFlight, 1024);
   const attempt = () => {
     for (let number = 0; number < 4000; number++) put(parts, `x${number}`);
@@ -135,17 +141,17 @@ test("GroupCommit: the durable view includes records once they are durable, in o
   }
   assert.deepEqual(log.indexes, [1, 2, 3, 4], "inFlightMax at a time");
   log.appends[1]?.resolve();
-  await turn();
-  assert.equal(rowsOf(shard.durable), "");
-  assert.equal(rowsOf(shard.tip), "a= b= c= d= e= f=");
+  await nextTick();
+  assert.equal(formatRows(shard.durable), "");
+  assert.equal(formatRows(shard.tip), "a= b= c= d= e= f=");
   log.appends[0]?.resolve();
-  await turn();
-  assert.equal(rowsOf(shard.durable), "a= b=");
+  await nextTick();
+  assert.equal(formatRows(shard.durable), "a= b=");
   assert.deepEqual(settled, ["a", "b"]);
   assert.deepEqual(log.indexes, [1, 2, 3, 4, 5, 6]);
   for (const { resolve } of log.appends) resolve();
-  await turn();
-  assert.equal(rowsOf(shard.durable), "a= b= c= d= e= f=");
+  await nextTick();
+  assert.equal(formatRows(shard.durable), "a= b= c= d= e= f=");
   assert.deepEqual(settled, ["a", "b", "c", "d", "e", "f"]);
 });
 
@@ -163,13 +169,13 @@ test("GroupCommit: a later append that is rejected first waits for the earlier o
   }
   log.appends[2]?.reject(new CronosError("IO", "third"));
   log.appends[1]?.reject(new CronosError("IO", "second"));
-  await turn();
+  await nextTick();
   assert.deepEqual(outcomes, []);
   assert.equal(shard.cause, undefined);
   log.appends[0]?.resolve();
-  await turn();
+  await nextTick();
   assert.deepEqual(outcomes, ["a durable", "b second", "c second", "d second", "e second"]);
-  assert.equal(rowsOf(shard.tip), "a=");
+  assert.equal(formatRows(shard.tip), "a=");
   log.appends[3]?.reject(new CronosError("IO", "fourth"));
   await parts.clock.advance(250);
   assert.equal(shard.cause, undefined, "it is open again");
@@ -177,7 +183,7 @@ test("GroupCommit: a later append that is rejected first waits for the earlier o
   assert.equal(log.indexes.at(-1), 2, "indexes of lost records are used again");
   log.appends[4]?.resolve();
   await shard.tipDurable();
-  assert.equal(rowsOf(shard.durable), "a= z=");
+  assert.equal(formatRows(shard.durable), "a= z=");
 });
 
 test("GroupCommit reports the duration and the number of operations of each commit", async () => {

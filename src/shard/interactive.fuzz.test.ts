@@ -9,7 +9,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
-import { openTestShard, text, turn } from "../../test/support/test-shard.ts";
+import { openTestShard, text, nextTick } from "../../test/support/test-shard.ts";
 import type { TestShard } from "../../test/support/test-shard.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
@@ -183,9 +183,9 @@ class History {
         return log.hold();
       case "release":
         log.release();
-        return turn();
+        return nextTick();
       case "turn":
-        return turn();
+        return nextTick();
       case "flush":
         log.release();
         return shard.flush();
@@ -198,10 +198,10 @@ class History {
         return shard.flush();
       case "lose":
         log.release();
-        await turn();
+        await nextTick();
         log.failNext(new CronosError("IO", "simulated"));
         this.#operate([{ kind: "put", key: "lost" }]);
-        await turn();
+        await nextTick();
         await clock.advance(250);
     }
   }

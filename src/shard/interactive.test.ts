@@ -5,9 +5,9 @@ import {
   hasCode,
   openTestShard,
   openWithRows,
-  rowsOf,
+  formatRows,
   text,
-  turn,
+  nextTick,
 } from "../../test/support/test-shard.ts";
 import { AssertionError } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
@@ -101,7 +101,7 @@ for (const { read, run, write, key } of conflicts) {
     const transaction = shard.begin();
     run(transaction);
     await shard.execute(write);
-    const before = rowsOf(shard.durable);
+    const before = formatRows(shard.durable);
     transaction.put("own", bytes("1"));
     if (key === undefined) {
       await transaction.commit();
@@ -111,7 +111,7 @@ for (const { read, run, write, key } of conflicts) {
     await assert.rejects(transaction.commit(), (error) => {
       return isCronosError(error, "CONFLICT") && error.details["key"] === key;
     });
-    assert.equal(rowsOf(shard.durable), before, "nothing of it was written");
+    assert.equal(formatRows(shard.durable), before, "nothing of it was written");
   });
 }
 
@@ -124,22 +124,22 @@ test("InteractiveTransaction reads its initial snapshot and its own writes", asy
   value.fill(0);
   transaction.delete("c");
   transaction.put("d", bytes("1"));
-  assert.equal(rowsOf(transaction), "a=0 b=1 d=1");
+  assert.equal(formatRows(transaction), "a=0 b=1 d=1");
   assert.equal(text(transaction.get("b")), "1");
   assert.equal(transaction.get("c"), undefined);
-  assert.equal(rowsOf(shard.durable), "", "others do not see its writes");
+  assert.equal(formatRows(shard.durable), "", "others do not see its writes");
   transaction.rollback();
   const blind = shard.begin();
   blind.put("x", bytes("1"));
   blind.deleteRange("y", undefined);
   await blind.commit();
-  assert.equal(rowsOf(shard.durable), "x=1");
+  assert.equal(formatRows(shard.durable), "x=1");
 });
 
 test("InteractiveTransaction without writes never conflicts", async () => {
   const { shard } = await openWithRows("a");
   const transaction = shard.begin();
-  assert.equal(rowsOf(transaction), "a=0");
+  assert.equal(formatRows(transaction), "a=0");
   await shard.execute(put("a"));
   await transaction.commit();
 });
@@ -155,23 +155,23 @@ test("InteractiveTransaction: of two that change the same row, the first wins", 
     outcomes.map(({ status }) => status),
     ["fulfilled", "rejected"],
   );
-  assert.equal(rowsOf(shard.durable), "a=01");
+  assert.equal(formatRows(shard.durable), "a=01");
 });
 
 test("InteractiveTransaction sees what was in flight at begin, and does not conflict", async () => {
   const { shard, log } = await openWithRows("a", "b");
   log.hold();
   shard.run(put("a"));
-  await turn();
+  await nextTick();
   shard.run(removeRange("b"));
   const transaction = shard.begin();
-  assert.equal(rowsOf(transaction), "a=1");
-  assert.equal(rowsOf(shard.durable), "a=0 b=0");
+  assert.equal(formatRows(transaction), "a=1");
+  assert.equal(formatRows(shard.durable), "a=0 b=0");
   transaction.put("c", bytes("1"));
   const commit = transaction.commit();
   log.release();
   await commit;
-  assert.equal(rowsOf(shard.durable), "a=1 c=1");
+  assert.equal(formatRows(shard.durable), "a=1 c=1");
 });
 
 test("InteractiveTransaction that only read commits when what it read is durable", async () => {
@@ -179,12 +179,12 @@ test("InteractiveTransaction that only read commits when what it read is durable
   log.hold();
   shard.run(put("a"));
   const transaction = shard.begin();
-  assert.equal(rowsOf(transaction), "a=1");
+  assert.equal(formatRows(transaction), "a=1");
   let isCommitted = false;
   const commit = transaction.commit().then(() => {
     isCommitted = true;
   });
-  await turn();
+  await nextTick();
   assert.equal(isCommitted, false);
   log.release();
   await commit;
@@ -198,7 +198,7 @@ test("InteractiveTransaction ends when what it read is lost", async () => {
   const open = shard.begin();
   const reader = shard.begin();
   const writer = shard.begin();
-  for (const transaction of [open, reader, writer]) assert.equal(rowsOf(transaction), "a=1");
+  for (const transaction of [open, reader, writer]) assert.equal(formatRows(transaction), "a=1");
   writer.put("b", bytes("1"));
   const wasRead = reader.commit();
   log.failNext(new CronosError("IO", "simulated"));
@@ -207,7 +207,7 @@ test("InteractiveTransaction ends when what it read is lost", async () => {
   assert.throws(() => open.get("a"), /read data that was lost: simulated/);
   await clock.advance(250);
   await assert.rejects(writer.commit(), hasCode("CONFLICT"));
-  assert.equal(rowsOf(older), "a=0", "who began before it has not seen it");
+  assert.equal(formatRows(older), "a=0", "who began before it has not seen it");
   older.put("c", bytes("1"));
   await older.commit().catch(() => {});
   assert.equal(text(shard.durable.get("b")), "none");
@@ -228,7 +228,7 @@ test("InteractiveTransaction: a retry after a conflict sees the other's write", 
   const commit = retry.commit();
   log.release();
   await Promise.all([winner, commit]);
-  assert.equal(rowsOf(shard.durable), "a=012");
+  assert.equal(formatRows(shard.durable), "a=012");
 });
 
 test("InteractiveTransaction: lost writes do not conflict with later transactions", async () => {
@@ -237,11 +237,11 @@ test("InteractiveTransaction: lost writes do not conflict with later transaction
   log.failNext(new CronosError("IO", "simulated"));
   await assert.rejects(shard.execute(put("a")));
   const reader = shard.begin();
-  assert.equal(rowsOf(reader), "a=0", "one can begin while the shard is read-only");
+  assert.equal(formatRows(reader), "a=0", "one can begin while the shard is read-only");
   reader.put("b", bytes("1"));
   await clock.advance(250);
   await reader.commit();
-  assert.equal(rowsOf(shard.durable), "a=0 b=1");
+  assert.equal(formatRows(shard.durable), "a=0 b=1");
   open.rollback();
 });
 
@@ -252,7 +252,7 @@ test("InteractiveTransaction.atCommit() operates on the state at commit time", a
   for (const transaction of both) transaction.atCommit(add);
   await shard.execute(add);
   await Promise.all(both.map((transaction) => transaction.commit()));
-  assert.equal(rowsOf(shard.durable), "n=3");
+  assert.equal(formatRows(shard.durable), "n=3");
 });
 
 test("InteractiveTransaction runs hooks at commit, when durable, when undone", async () => {
@@ -284,7 +284,7 @@ test("InteractiveTransaction runs hooks at commit, when durable, when undone", a
   await shard.execute(put("a"));
   await assert.rejects(conflicting.commit(), hasCode("CONFLICT"));
   assert.deepEqual(calls, ["undone 2", "undone 1"]);
-  assert.equal(rowsOf(shard.durable), "a=1 b=1");
+  assert.equal(formatRows(shard.durable), "a=1 b=1");
 });
 
 test("InteractiveTransaction.commit() rejects when its record is lost", async () => {
@@ -294,7 +294,7 @@ test("InteractiveTransaction.commit() rejects when its record is lost", async ()
   transaction.put("b", bytes("1"));
   log.failNext(failure);
   await assert.rejects(transaction.commit(), (error) => error === failure);
-  assert.equal(rowsOf(shard.tip), "a=0");
+  assert.equal(formatRows(shard.tip), "a=0");
 });
 
 /** A shard on a tree that counts the snapshots held. */
@@ -401,7 +401,7 @@ test("InteractiveTransaction.put() rejects a key that is too long, and stays ope
   assert.throws(() => transaction.put(long, bytes("")), hasCode("TOO_LARGE"));
   transaction.put("a", bytes("1"));
   await transaction.commit();
-  assert.equal(rowsOf(shard.durable), "a=1");
+  assert.equal(formatRows(shard.durable), "a=1");
 });
 
 test("Shard.begin() refuses more than 1024 open transactions", async () => {
@@ -434,7 +434,7 @@ test("InteractiveTransaction.savepoint() undoes writes but keeps the read set", 
   assert.deepEqual(undone, ["undone"]);
   assert.equal(transaction.approximateSize, size);
   await transaction.commit();
-  assert.match(rowsOf(shard.durable), /^a=\w* b=(?!changed)\w* n=changed own=1$/);
+  assert.match(formatRows(shard.durable), /^a=\w* b=(?!changed)\w* n=changed own=1$/);
 
   const reader = shard.begin();
   const read = (): void => {

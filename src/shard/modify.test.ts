@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, hasCode, openTestShard, rowsOf, text } from "../../test/support/test-shard.ts";
+import { bytes, hasCode, openTestShard, formatRows, text } from "../../test/support/test-shard.ts";
 import { isCronosError } from "../base/errors.ts";
 import type { MergeFunction, Transaction } from "./transaction.ts";
 
@@ -20,7 +20,7 @@ test("modify() in an operation is visible at once, and can remove the row", asyn
     tx.put("b", bytes("x"));
     tx.modify("b", removed);
   });
-  assert.equal(rowsOf(shard.durable), "a=12");
+  assert.equal(formatRows(shard.durable), "a=12");
 });
 
 test("modify() in an interactive transaction applies to the value at commit time", async () => {
@@ -32,7 +32,7 @@ test("modify() in an interactive transaction applies to the value at commit time
   await shard.execute((tx) => tx.put("a", bytes("0")));
   await one.commit();
   await two.commit();
-  assert.equal(rowsOf(shard.durable), "a=012");
+  assert.equal(formatRows(shard.durable), "a=012");
 });
 
 test("modify() is visible to reads of its own transaction, which count as ordinary reads", async () => {
@@ -62,7 +62,7 @@ test("modify() and writes of the same key take effect in their order", async () 
   transaction.modify("c", appended("lost"));
   transaction.deleteRange("c", "d");
   await transaction.commit();
-  assert.equal(rowsOf(shard.durable), "a=p1 b=2");
+  assert.equal(formatRows(shard.durable), "a=p1 b=2");
 });
 
 test("modify() counts its memory against the limit", async () => {
@@ -81,7 +81,7 @@ test("modify() that throws at commit leaves nothing behind", async () => {
   transaction.modify("b", refusePresent);
   await shard.execute((tx) => tx.put("b", bytes("2")));
   await assert.rejects(transaction.commit(), RangeError);
-  assert.equal(rowsOf(shard.durable), "b=2");
+  assert.equal(formatRows(shard.durable), "b=2");
 });
 
 test("modify() that rejects the current value throws at once, and counts as a read", async () => {

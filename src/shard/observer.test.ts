@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, hasCode, openTestShard, turn } from "../../test/support/test-shard.ts";
+import { bytes, hasCode, openTestShard, nextTick } from "../../test/support/test-shard.ts";
 import type { TestShard } from "../../test/support/test-shard.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
@@ -33,19 +33,19 @@ test("observe() yields the log, then what becomes durable, then ends with the sh
   const all = follow(parts, 1);
   const some = follow(parts, 3);
   const future = follow(parts, 6);
-  await turn();
+  await nextTick();
   assert.deepEqual(all.seen, [1, 2, 3]);
   assert.deepEqual(some.seen, [3]);
   for (const key of ["d", "e", "f"]) await put(parts, key);
-  await turn();
+  await nextTick();
   assert.deepEqual(all.seen, [1, 2, 3, 4, 5, 6]);
   assert.deepEqual(future.seen, [6]);
   await parts.shard.close();
-  await turn();
+  await nextTick();
   assert.equal(all.seen.at(-1), "end");
   assert.equal(future.seen.at(-1), "end");
   const late = follow(parts);
-  await turn();
+  await nextTick();
   assert.deepEqual(late.seen, ["end"]);
 });
 
@@ -55,16 +55,16 @@ test("observe() never yields what is not durable or was lost", async () => {
   const { seen } = follow(parts);
   log.hold();
   const lost = [put(parts, "a"), put(parts, "b")];
-  await turn();
+  await nextTick();
   assert.deepEqual(seen, []);
   log.failNext(new CronosError("IO", "simulated"));
   log.release();
   await Promise.allSettled(lost);
-  await turn();
+  await nextTick();
   assert.deepEqual(seen, []);
   await clock.advance(250);
   await put(parts, "c");
-  await turn();
+  await nextTick();
   assert.deepEqual(seen, [1]);
 });
 
@@ -75,12 +75,12 @@ test("observe() throws OUT_OF_RANGE for trimmed records", async () => {
   assert.equal((await slow.next()).value.index, 1);
   await parts.shard.flush();
   const { seen } = follow(parts, 2);
-  await turn();
+  await nextTick();
   assert.deepEqual(seen, ["OUT_OF_RANGE"]);
   await assert.rejects(slow.next(), hasCode("OUT_OF_RANGE"));
   const { seen: next } = follow(parts, 3);
   await put(parts, "c");
-  await turn();
+  await nextTick();
   assert.deepEqual(next, [3]);
 });
 
@@ -96,7 +96,7 @@ test("observe() cleans up after break, and after return() while it waits", async
   assert.equal(feed.waitingCount, 0);
   const waiting = feed.observe(logIndex(2));
   const next = waiting.next();
-  await turn();
+  await nextTick();
   assert.equal(feed.waitingCount, 1);
   assert.deepEqual(await waiting.return?.(), { done: true, value: undefined });
   assert.deepEqual(await next, { done: true, value: undefined });
@@ -106,7 +106,7 @@ test("observe() cleans up after break, and after return() while it waits", async
   assert.equal((await unused.next()).done, true);
   const many = Array.from({ length: 100 }, () => feed.observe(logIndex(2)));
   const got = Promise.all(many.map((records) => records.next()));
-  await turn();
+  await nextTick();
   assert.equal(feed.waitingCount, 100);
   await append(2);
   assert.equal((await got).length, 100);

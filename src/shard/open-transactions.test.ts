@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, hasCode, openTestShard, text, turn } from "../../test/support/test-shard.ts";
+import { bytes, hasCode, openTestShard, text, nextTick } from "../../test/support/test-shard.ts";
 import type { TestShard } from "../../test/support/test-shard.ts";
 import type { CronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
@@ -22,7 +22,7 @@ async function open(options: Partial<ShardOptions> = {}): Promise<TestShard> {
 }
 
 async function turns(): Promise<void> {
-  for (let n = 0; n < 10; n++) await turn();
+  for (let n = 0; n < 10; n++) await nextTick();
 }
 
 interface Case {

@@ -4,9 +4,9 @@ import {
   bytes,
   hasCode,
   openTestShard,
-  rowsOf,
+  formatRows,
   text,
-  turn,
+  nextTick,
 } from "../../test/support/test-shard.ts";
 import { AssertionError } from "../base/assert.ts";
 import { logIndex } from "../base/ids.ts";
@@ -34,13 +34,13 @@ test("Operation reads its own writes over the tip", async () => {
     assert.equal(String(tx.get("a")), "1");
     assert.equal(String(tx.get("b")), "2");
     assert.equal(tx.get("c"), undefined);
-    assert.equal(rowsOf(tx), "a=1 b=2 d=1 e=22");
+    assert.equal(formatRows(tx), "a=1 b=2 d=1 e=22");
     tx.deleteRange("a", "c");
     assert.deepEqual([...tx.range("", undefined, { reverse: true, limit: 1 })].length, 1);
-    assert.equal(rowsOf(tx), "d=1 e=22");
-    assert.equal(rowsOf(shard.tip), "a=1 b=1 c=1 d=1", "others see it when it has succeeded");
+    assert.equal(formatRows(tx), "d=1 e=22");
+    assert.equal(formatRows(shard.tip), "a=1 b=1 c=1 d=1", "others see it when it has succeeded");
   });
-  assert.equal(rowsOf(shard.tip), "d=1 e=22");
+  assert.equal(formatRows(shard.tip), "d=1 e=22");
 });
 
 test("Operation copies what put() is given", async () => {
@@ -48,7 +48,7 @@ test("Operation copies what put() is given", async () => {
   const value = bytes("1");
   shard.run((tx) => tx.put("a", value));
   value.fill(0);
-  assert.equal(rowsOf(shard.tip), "a=1");
+  assert.equal(formatRows(shard.tip), "a=1");
 });
 
 test("Operation that throws leaves no trace, and undoes hooks newest first", async () => {
@@ -69,7 +69,7 @@ test("Operation that throws leaves no trace, and undoes hooks newest first", asy
   shard.run((tx) => tx.put("b", bytes("3")));
   await shard.tipDurable();
   assert.deepEqual(calls, ["undone 2", "undone 1"]);
-  assert.equal(rowsOf(shard.durable), "a=1 b=3");
+  assert.equal(formatRows(shard.durable), "a=1 b=3");
   assert.deepEqual(await bodies(log), ["\x01\x01a\x011\x01\x01b\x013"]);
 });
 
@@ -89,7 +89,7 @@ test("Operation hooks: applied at once, durable with the record, in order", asyn
   shard.run(operation("b"));
   shard.run(operation("reader"));
   assert.deepEqual(calls.splice(0), ["applied a", "applied b", "applied reader"]);
-  await turn();
+  await nextTick();
   shard.run(operation("c"));
   shard.run(operation("reader"));
   assert.deepEqual(calls.splice(0), ["applied c", "applied reader"]);
@@ -106,7 +106,7 @@ test("Operation's onApplied hook may run another operation", async () => {
     tx.onApplied(() => shard.run((next) => next.put("b", Buffer.from(next.get("a") ?? []))));
   });
   await shard.tipDurable();
-  assert.equal(rowsOf(shard.durable), "a=1 b=1");
+  assert.equal(formatRows(shard.durable), "a=1 b=1");
 });
 
 test("Operation must not start inside another one, nor be used after its end", async () => {
@@ -122,10 +122,10 @@ test("Operation must not start inside another one, nor be used after its end", a
       });
     assert.throws(attempt, AssertionError);
   }
-  assert.equal(rowsOf(shard.tip), "");
+  assert.equal(formatRows(shard.tip), "");
   assert.throws(() => stale?.put("b", bytes("1")), /after its operation ended/);
   await shard.execute((tx) => tx.put("c", bytes("1")));
-  assert.equal(rowsOf(shard.durable), "c=1");
+  assert.equal(formatRows(shard.durable), "c=1");
 });
 
 test("Operation with a key that is too long is undone, and the shard keeps working", async () => {
@@ -143,7 +143,7 @@ test("Operation with a key that is too long is undone, and the shard keeps worki
     assert.throws(attempt, hasCode("TOO_LARGE"));
   }
   await shard.execute((tx) => tx.put("b", bytes("1")));
-  assert.equal(rowsOf(shard.durable), "b=1");
+  assert.equal(formatRows(shard.durable), "b=1");
 });
 
 test("Operation over half a record is TOO_LARGE, before it allocates the memory", async () => {
@@ -160,7 +160,7 @@ test("Operation over half a record is TOO_LARGE, before it allocates the memory"
     });
   caught();
   await shard.tipDurable();
-  assert.equal(rowsOf(shard.durable), "a=1");
+  assert.equal(formatRows(shard.durable), "a=1");
 });
 
 test("Operation.savepoint() undoes the part that threw and its hooks, and nothing else", async () => {
@@ -196,7 +196,7 @@ test("Operation.savepoint() undoes the part that threw and its hooks, and nothin
     );
   });
   const rows = `${Array.from({ length: 10 }, (_, n) => `a${n}=1`).join(" ")} c=3 old=0`;
-  assert.equal(rowsOf(shard.durable), rows);
+  assert.equal(formatRows(shard.durable), rows);
   assert.deepEqual(calls, ["part undone", "part undone", "outer applied", "outer durable"]);
   assert.ok(!(await bodies(log)).join().includes("gone"), "The record has nothing of it either");
 });
@@ -230,7 +230,7 @@ test("Operation.savepoint(): a failed assertion fails the operation, caught or n
   };
   assert.throws(() => shard.run(operation), /Rows must be there/);
   shard.run((tx) => tx.put("b", bytes("1")));
-  assert.equal(rowsOf(shard.tip), "b=1");
+  assert.equal(formatRows(shard.tip), "b=1");
 });
 
 test("Operation rejects a value without a length, and leaves the batch unchanged", async () => {
@@ -241,7 +241,7 @@ test("Operation rejects a value without a length, and leaves the batch unchanged
     assert.throws(() => tx.reserve("a", Number.NaN), hasCode("INVALID_ARGUMENT"));
   });
   await shard.execute((tx) => tx.put("b", bytes("1")));
-  assert.equal(rowsOf(shard.durable), "b=1");
+  assert.equal(formatRows(shard.durable), "b=1");
 });
 
 test("room() inside an operation fails the operation and never resolves", async () => {
@@ -249,5 +249,5 @@ test("room() inside an operation fails the operation and never resolves", async 
   const operation = (): void => void shard.execute((tx) => tx.put("a", bytes("1")));
   assert.throws(() => shard.run(operation), /must not call the database: use what the function/);
   await shard.execute((tx) => tx.put("b", bytes("1")));
-  assert.equal(rowsOf(shard.durable), "b=1");
+  assert.equal(formatRows(shard.durable), "b=1");
 });

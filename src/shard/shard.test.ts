@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, hasCode, openTestShard, rowsOf, turn } from "../../test/support/test-shard.ts";
+import {
+  bytes,
+  hasCode,
+  openTestShard,
+  formatRows,
+  nextTick,
+} from "../../test/support/test-shard.ts";
 import type { TestShard } from "../../test/support/test-shard.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
@@ -24,14 +30,14 @@ test("Shard.execute() resolves when the operation and all it saw are durable", a
   const results: string[] = [];
   void shard.execute((tx) => tx.put("a", bytes("1"))).then(() => results.push("write"));
   void shard.execute((tx) => `read ${tx.get("a")}`).then((result) => results.push(result));
-  await turn();
+  await nextTick();
   assert.deepEqual(results, []);
-  assert.equal(rowsOf(shard.durable), "");
+  assert.equal(formatRows(shard.durable), "");
   log.release();
-  await turn();
+  await nextTick();
   assert.deepEqual(results, ["write", "read 1"]);
   assert.equal(await shard.execute((tx) => String(tx.get("a"))), "1");
-  assert.equal(rowsOf(shard.durable), "a=1");
+  assert.equal(formatRows(shard.durable), "a=1");
 });
 
 test("Shard.execute() rejects with what the operation threw", async () => {
@@ -64,8 +70,8 @@ test("Shard.snapshot() stays unchanged while the tip, the log and the base tree 
   parts.log.release();
   await put(parts, "b");
   await parts.shard.flush();
-  assert.equal(rowsOf(snapshot), "a=1");
-  assert.equal(rowsOf(parts.shard.durable), "a=2 b=1");
+  assert.equal(formatRows(snapshot), "a=1");
+  assert.equal(formatRows(parts.shard.durable), "a=2 b=1");
   snapshot.release();
 });
 
@@ -73,7 +79,7 @@ test("Shard loses everything in flight when an append fails, and nothing else", 
   const parts = await openTestShard({ groupCommit: false });
   const { shard, log } = parts;
   const rebuilt: string[] = [];
-  shard.attach({ rebuild: (view) => rebuilt.push(rowsOf(view)) });
+  shard.attach({ rebuild: (view) => rebuilt.push(formatRows(view)) });
   const hooks: string[] = [];
   await put(parts, "a");
   log.hold();
@@ -94,8 +100,8 @@ test("Shard loses everything in flight when an append fails, and nothing else", 
   }
   assert.deepEqual(rebuilt, ["a=1"]);
   assert.deepEqual(hooks, []);
-  assert.equal(rowsOf(shard.tip), "a=1");
-  assert.equal(rowsOf(shard.durable), "a=1");
+  assert.equal(formatRows(shard.tip), "a=1");
+  assert.equal(formatRows(shard.durable), "a=1");
   assert.equal(shard.durableIndex, 1);
 });
 
@@ -121,7 +127,7 @@ test("Shard is read-only with the cause until the log recovers", async () => {
     );
     assert.notEqual(await shard.execute((tx) => tx.get("a")), undefined);
     assert.equal(shard.cause, failure);
-    assert.equal(rowsOf(shard.durable), "a=1", "reads go on");
+    assert.equal(formatRows(shard.durable), "a=1", "reads go on");
     await shard.tipDurable();
     await clock.advance(10_000);
     assert.equal(shard.cause, failure);
@@ -165,14 +171,14 @@ test("Shard.close() waits for what is in flight and refuses the rest", async () 
   const calls: string[] = [];
   for (const key of ["a", "b"]) {
     void put(parts, key).then(() => calls.push(key));
-    await turn();
+    await nextTick();
   }
   const close = () => shard.close().then(() => calls.push("closed"));
   const closes = [close(), close()];
   const isClosed = hasCode("CLOSED");
   assert.throws(() => shard.run(() => {}), isClosed);
   assert.throws(() => shard.begin(), isClosed);
-  await turn();
+  await nextTick();
   assert.deepEqual(calls, []);
   log.release();
   await Promise.all(closes);
@@ -180,7 +186,7 @@ test("Shard.close() waits for what is in flight and refuses the rest", async () 
   assert.throws(() => shard.run(() => {}), isClosed);
   assert.throws(() => shard.snapshot(), isClosed);
   const again = await openTestShard({}, parts);
-  assert.equal(rowsOf(again.shard.durable), "a=1 b=1");
+  assert.equal(formatRows(again.shard.durable), "a=1 b=1");
 });
 
 test("Shard.close() ends when the append in flight fails, and while read-only", async () => {
@@ -212,7 +218,7 @@ test("Shard on a full disk rejects writes, serves reads, and recovers when space
   shard.attach({
     rebuild: (view) => {
       rebuilds++;
-      rows = rowsOf(view);
+      rows = formatRows(view);
     },
   });
   const value = "v".repeat(1000);
@@ -222,7 +228,7 @@ test("Shard on a full disk rejects writes, serves reads, and recovers when space
   for (; shard.cause === undefined; written++) await put(parts, `${written}`, value).catch(isFull);
   assert.ok(written > 20, `${written} rows fit`);
   assert.equal(rebuilds, 1);
-  assert.equal(rows, rowsOf(shard.durable));
+  assert.equal(rows, formatRows(shard.durable));
   assert.equal(rows.split(" ").length, written - 1, "all but the last one");
   await clock.advance(2000);
   assert.throws(() => shard.run(() => {}), isFull);
@@ -234,7 +240,7 @@ test("Shard on a full disk rejects writes, serves reads, and recovers when space
   await log.close();
   const reopened = await openSegmentLog("/log", { disk: disk.crash(), clock, random });
   const again = await openTestShard({ log: reopened });
-  assert.equal(rowsOf(again.shard.durable), `${rows} after=1`);
+  assert.equal(formatRows(again.shard.durable), `${rows} after=1`);
 });
 
 test("Shard.open() refuses a base tree and a log that do not fit together", async () => {

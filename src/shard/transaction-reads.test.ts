@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, hasCode, openWithRows, rowsOf, text } from "../../test/support/test-shard.ts";
+import { bytes, hasCode, openWithRows, formatRows, text } from "../../test/support/test-shard.ts";
 import { isCronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 import type { Transaction } from "./transaction.ts";
@@ -58,7 +58,7 @@ test("InteractiveTransaction.assume(): only the assumption is checked, and the w
   await kept.commit();
   assert.deepEqual(mended, ["0", "none"]);
   await assert.rejects(readBefore.commit(), hasCode("CONFLICT"));
-  assert.equal(rowsOf(shard.durable), "b=0 c=1");
+  assert.equal(formatRows(shard.durable), "b=0 c=1");
 });
 
 test("InteractiveTransaction.checkRow() checks the row even during snapshot reads", async () => {

@@ -4,9 +4,9 @@ import {
   bytes,
   hasCode,
   openTestShard,
-  rowsOf,
+  formatRows,
   text,
-  turn,
+  nextTick,
 } from "../../test/support/test-shard.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { Shard } from "./shard.ts";
@@ -53,13 +53,13 @@ test("retries on the same rows begin one after another", async () => {
   const turns = new RetryPriorities(new SimulatedClock());
   const taken = [change("a", "b"), change("c"), change("b", "c")].map((each) => turns.take(each));
   const begun = () => taken.map((each) => each?.hasBegun);
-  await turn();
+  await nextTick();
   assert.deepEqual(begun(), [true, true, false]);
   taken[0]?.end();
-  await turn();
+  await nextTick();
   assert.deepEqual(begun(), [true, true, false]);
   taken[1]?.end();
-  await turn();
+  await nextTick();
   assert.deepEqual(begun(), [true, true, true]);
   assert.equal(
     turns.inTheWay(() => area("b"), undefined),
@@ -80,7 +80,7 @@ test("a retry priority expires after one idle second, or after ten seconds in to
   const turns = new RetryPriorities(clock);
   const idle = turns.take(change("a"));
   const busy = turns.take(change("b"));
-  await turn();
+  await nextTick();
   const isHeld = (key: string) => turns.inTheWay(() => area(key), undefined) !== undefined;
   assert.deepEqual([isHeld("a"), isHeld("b")], [true, true]);
   for (let n = 0; n < 19; n++) {
@@ -121,10 +121,10 @@ test("a long transaction that has failed commits before short ones", async () =>
     short.push(transaction.commit());
   };
   const failed = await sum(shard, increment);
-  assert.equal(rowsOf(shard.tip), "a=2");
+  assert.equal(formatRows(shard.tip), "a=2");
   await sum(shard, increment, failed);
   await Promise.all(short);
-  assert.equal(rowsOf(shard.durable), "a=3 sum=2");
+  assert.equal(formatRows(shard.durable), "a=3 sum=2");
 });
 
 test("a commit that waits for a retry fails if the retry changes what it read", async () => {
@@ -138,7 +138,7 @@ test("a commit that waits for a retry fails if the retry changes what it read", 
   }
   const commit = other.commit();
   const outcome = assert.rejects(commit, hasCode("CONFLICT"));
-  await turn();
+  await nextTick();
   await first.commit();
   await outcome;
 });
@@ -151,9 +151,9 @@ test("an exclusive priority blocks all other writes", async () => {
   assert.equal(transaction.get("a"), undefined);
   transaction.put("a", bytes("1"));
   const write = shard.execute((tx) => tx.put("a", bytes(`${text(tx.get("a"))}2`)));
-  await turn();
-  assert.equal(rowsOf(shard.tip), "");
+  await nextTick();
+  assert.equal(formatRows(shard.tip), "");
   await transaction.commit();
   await write;
-  assert.equal(rowsOf(shard.durable), "a=12");
+  assert.equal(formatRows(shard.durable), "a=12");
 });

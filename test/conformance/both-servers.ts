@@ -4,7 +4,7 @@ import { Redis } from "ioredis";
 import { startRedisServer } from "../support/redis-server.ts";
 import { respDatabase } from "../support/resp-database.ts";
 
-export async function bothServers(t: TestContext) {
+export async function connectToCronosAndRedis(t: TestContext) {
   const port = await startRedisServer(t);
   if (port === undefined) return undefined;
   const database = await respDatabase();

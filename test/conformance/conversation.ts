@@ -15,40 +15,42 @@ import type { RespConnection } from "../support/resp-connection.ts";
 import { readReplies } from "../support/resp-reader.ts";
 import type { Reply } from "../support/resp-reader.ts";
 
-export type Version = 2 | 3;
-export type Expected = string | readonly Expected[] | ((version: Version) => Shown);
+export type RespVersion = 2 | 3;
+export type ExpectedReply = string | readonly ExpectedReply[] | ((version: RespVersion) => Shown);
 type Shown = string | readonly Shown[];
 /** A command, as a space-separated string or an array of words, and its expected reply. */
-export type Step = readonly [command: string | readonly string[], reply: Expected];
+export type ConversationStep = readonly [command: string | readonly string[], reply: ExpectedReply];
 
 export interface Conversation {
   readonly name: string;
-  readonly steps: readonly Step[];
+  readonly steps: readonly ConversationStep[];
 }
 
-export function map(...items: readonly Expected[]): Expected {
+export function map(...items: readonly ExpectedReply[]): ExpectedReply {
   return (version) => {
     const shown = items.map((item) => expectedOf(item, version));
     return version === 3 ? ["map", ...shown] : shown;
   };
 }
 
-export function pairs(...items: readonly (readonly [Expected, Expected])[]): Expected {
+export function pairs(
+  ...items: readonly (readonly [ExpectedReply, ExpectedReply])[]
+): ExpectedReply {
   return (version) => {
     const shown = items.map((pair) => pair.map((item) => expectedOf(item, version)));
     return version === 3 ? shown : shown.flat();
   };
 }
 
-export function anyOrder(items: readonly Expected[]): Expected {
+export function anyOrder(items: readonly ExpectedReply[]): ExpectedReply {
   return (version) => ["any order", ...sorted(items.map((item) => expectedOf(item, version)))];
 }
 
 /** Sends all commands of the conversation in one write and checks their replies. */
-export async function converse(
+export async function runConversation(
   connection: RespConnection,
   { name, steps }: Conversation,
-  version: Version,
+  version: RespVersion,
 ): Promise<void> {
   connection.ask(["HELLO", String(version)], "FLUSHALL", ["ECHO", "ready"]);
   await connection.match(/ready\r\n$/);
@@ -63,7 +65,7 @@ export async function converse(
   assert.equal(replies.length, steps.length + 1, `${name}: one reply for each command`);
 }
 
-function expectedOf(expected: Expected, version: Version): Shown {
+function expectedOf(expected: ExpectedReply, version: RespVersion): Shown {
   if (typeof expected === "string") return expected;
   if (typeof expected === "function") return expected(version);
   return expected.map((item) => expectedOf(item, version));

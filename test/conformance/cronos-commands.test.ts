@@ -4,7 +4,7 @@
 import { test } from "node:test";
 import { respDatabase } from "../support/resp-database.ts";
 import { clusterConversations } from "./cluster-conversations.ts";
-import { converse } from "./conversation.ts";
+import { runConversation } from "./conversation.ts";
 import { eventConversations } from "./event-conversations.ts";
 import { namespaceConversations } from "./namespace-conversations.ts";
 import { zmapConversations } from "./zmap-conversations.ts";
@@ -21,7 +21,7 @@ for (const conversation of conversations) {
     test(`RESP${version}: ${conversation.name}`, async () => {
       const database = await respDatabase();
       try {
-        await converse(await database.connect(), conversation, version);
+        await runConversation(await database.connect(), conversation, version);
       } finally {
         await database.close();
       }

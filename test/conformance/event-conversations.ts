@@ -1,12 +1,13 @@
 /** Event commands with deterministic replies. Each conversation starts with an empty database. */
-import type { Conversation, Expected } from "./conversation.ts";
+import type { Conversation, ExpectedReply } from "./conversation.ts";
 
 const noTopic = "-ERR Topic t does not exist";
 const publish = (id: string): Conversation["steps"][number] => {
   return [`EVENT.PUBLISH t ${id} IN 600000 x`, "+QUEUED"];
 };
 const seconds = "Unix milliseconds (this looks like seconds: multiply by 1000): got 1767225600";
-const arity = (name: string): Expected => `-ERR wrong number of arguments for '${name}' command`;
+const arity = (name: string): ExpectedReply =>
+  `-ERR wrong number of arguments for '${name}' command`;
 
 export const eventConversations: readonly Conversation[] = [
   {

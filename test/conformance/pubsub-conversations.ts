@@ -1,7 +1,8 @@
 /** Pub/sub commands that have ordinary replies rather than push messages. */
-import type { Conversation, Expected } from "./conversation.ts";
+import type { Conversation, ExpectedReply } from "./conversation.ts";
 
-const arity = (name: string): Expected => `-ERR wrong number of arguments for '${name}' command`;
+const arity = (name: string): ExpectedReply =>
+  `-ERR wrong number of arguments for '${name}' command`;
 
 export const pubsubConversations: readonly Conversation[] = [
   {

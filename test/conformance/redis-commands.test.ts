@@ -12,12 +12,12 @@ import { startRedisServer } from "../support/redis-server.ts";
 import { RespConnection } from "../support/resp-connection.ts";
 import { bitConversations } from "./bit-conversations.ts";
 import { connectionConversations } from "./connection-conversations.ts";
-import { converse } from "./conversation.ts";
+import { runConversation } from "./conversation.ts";
 import { hashConversations } from "./hash-conversations.ts";
 import { keyConversations } from "./key-conversations.ts";
 import { pubsubConversations } from "./pubsub-conversations.ts";
 import { stringConversations } from "./string-conversations.ts";
-import { upkeepConversations } from "./upkeep-conversations.ts";
+import { adminConversations } from "./upkeep-conversations.ts";
 
 const conversations = [
   ...stringConversations,
@@ -26,7 +26,7 @@ const conversations = [
   ...keyConversations,
   ...connectionConversations,
   ...pubsubConversations,
-  ...upkeepConversations,
+  ...adminConversations,
 ];
 
 test("CronosDB gives the expected Redis replies", async (t) => {
@@ -63,7 +63,7 @@ async function holdAll(t: TestContext, port: number): Promise<void> {
   for (const conversation of conversations) {
     for (const version of [2, 3] as const) {
       await t.test(`RESP${version}: ${conversation.name}`, () => {
-        return converse(connection, conversation, version);
+        return runConversation(connection, conversation, version);
       });
     }
   }

@@ -6,13 +6,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { randomRedisCommand, RandomWords } from "../support/random-redis-commands.ts";
+import { randomRedisCommand, RandomArguments } from "../support/random-redis-commands.ts";
 import { startRedisServer } from "../support/redis-server.ts";
 import { RespConnection } from "../support/resp-connection.ts";
 import { respDatabase } from "../support/resp-database.ts";
 import { readReplies, splitReplies } from "../support/resp-reader.ts";
 import type { Reply } from "../support/resp-reader.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 
 const commandsOfSequence = 60;
 /** TTL and EXPIRETIME round to seconds. */
@@ -27,8 +27,8 @@ for (const seed of seeds(1, 1)) {
     const theirs = await RespConnection.open(port);
     t.after(() => theirs.close());
     const ours = await database.connect();
-    await replayable(seed, async () => {
-      const words = new RandomWords(new SeededRandom(seed));
+    await reportSeedOnFailure(seed, async () => {
+      const words = new RandomArguments(new SeededRandom(seed));
       for (let round = 0; round < rounds(60, 5_000); round++) {
         const version = 2 + (round % 2);
         const make = (): readonly string[] => randomRedisCommand(words);

@@ -6,7 +6,7 @@ import { checksumOf } from "../../src/models/keys/rdb/payload-footer.ts";
 import { listpackOf, RdbOutput } from "../../src/models/keys/rdb/rdb-output.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { rounds, testSeed } from "../support/torture.ts";
-import { bothServers } from "./both-servers.ts";
+import { connectToCronosAndRedis } from "./both-servers.ts";
 
 const run = (client: Redis, line: string) => client.call(...(line.split(" ") as [string]));
 const times = (length: number, item: (n: number) => string) =>
@@ -54,7 +54,7 @@ function sealed(value: Uint8Array): Buffer {
 }
 
 test("DUMP and RESTORE exchange values with redis-server", async (t) => {
-  const servers = await bothServers(t);
+  const servers = await connectToCronosAndRedis(t);
   if (servers === undefined) return;
   const { ours, theirs } = servers;
   await run(theirs, "CONFIG SET sanitize-dump-payload yes");

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { RandomWords } from "../support/random-redis-commands.ts";
+import { RandomArguments } from "../support/random-redis-commands.ts";
 import { startRedisServer } from "../support/redis-server.ts";
 import { respDatabase } from "../support/resp-database.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 
 const headers = `|#!lua|#!js name=a|#!LUA  NAME='b' |#!lua name=a name=b|#!lua name=|#! name=a|\
 #!lua name=a-b|#!lua name=a x=1`.split("|");
@@ -37,7 +37,7 @@ const commands = [
   "FUNCTION STATS|KILL",
 ];
 
-function randomCommand(from: RandomWords): string[] {
+function randomCommand(from: RandomArguments): string[] {
   if (from.below(3) > 0)
     return from
       .of(commands)
@@ -63,12 +63,12 @@ for (const seed of seeds(1, 1)) {
     const both = [database.port, port].map((each) => new Redis(each, "127.0.0.1"));
     t.after(() => both.forEach((each) => each.disconnect()));
     t.after(() => database.close());
-    const from = new RandomWords(new SeededRandom(seed));
+    const from = new RandomArguments(new SeededRandom(seed));
     const compare = async ([name = "", ...args]: readonly string[]): Promise<void> => {
       const [got, want] = await Promise.all(both.map((to) => to.call(name, args).catch(String)));
       assert.deepEqual([got, name, args], [want, name, args]);
     };
-    await replayable(seed, async () => {
+    await reportSeedOnFailure(seed, async () => {
       for (let round = 0; round < rounds(20, 1_000); round++) {
         const dumps = await Promise.all(both.map((each) => each.functionBuffer("DUMP")));
         await Promise.all(Array.from({ length: 50 }, () => compare(randomCommand(from))));

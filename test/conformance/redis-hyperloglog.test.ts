@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
 import { testSeed as seed } from "../support/torture.ts";
-import { bothServers } from "./both-servers.ts";
+import { connectToCronosAndRedis } from "./both-servers.ts";
 import { expectSameReplies } from "./same-replies.ts";
 
 test("replies to HyperLogLog commands match redis-server", (t) => {
@@ -13,7 +13,7 @@ test("replies to HyperLogLog commands match redis-server", (t) => {
 });
 
 test("HyperLogLog counts match redis-server, and each server can add to the other's values", async (t) => {
-  const servers = await bothServers(t);
+  const servers = await connectToCronosAndRedis(t);
   if (servers === undefined) return;
   const { ours, theirs } = servers;
   for (let size = 1; size < 60_000; size *= 3) {

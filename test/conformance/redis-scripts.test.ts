@@ -2,12 +2,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { languageCases, libraryCases, showFunction, showing } from "../support/lua-cases.ts";
+import {
+  languageCases,
+  libraryCases,
+  showFunction,
+  withPrintedResults,
+} from "../support/lua-cases.ts";
 import { randomConversion, randomLibraryCall, randomProgram } from "../support/random-lua.ts";
 import { startRedisServer } from "../support/redis-server.ts";
 import { RespConnection } from "../support/resp-connection.ts";
 import { respDatabase } from "../support/resp-database.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 
 /** Compiles show() only once. The sign of NaN depends on the processor. */
 const runner = `${showFunction}
@@ -36,8 +41,8 @@ for (const seed of seeds(1, 1)) {
       }
     };
     const cases = [...languageCases, ...libraryCases];
-    await compare(cases.map(([source]) => ["EVAL", showing(source), "0"]));
-    await replayable(seed, async () => {
+    await compare(cases.map(([source]) => ["EVAL", withPrintedResults(source), "0"]));
+    await reportSeedOnFailure(seed, async () => {
       const random = new SeededRandom(seed);
       const some = (length: number, make: typeof randomProgram): string[] => {
         return Array.from({ length }, () => make(random));

@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { RandomWords } from "../support/random-redis-commands.ts";
+import { RandomArguments } from "../support/random-redis-commands.ts";
 import { startRedisServer } from "../support/redis-server.ts";
 import { RespConnection } from "../support/resp-connection.ts";
 import { respDatabase } from "../support/resp-database.ts";
 import { splitReplies } from "../support/resp-reader.ts";
-import { replayable, rounds } from "../support/torture.ts";
+import { reportSeedOnFailure, rounds } from "../support/torture.ts";
 
-export interface Grammar {
+export interface CommandGrammar {
   readonly seed: number;
   /** Commands that start each sequence. */
   readonly setup: readonly string[];
@@ -22,7 +22,7 @@ export interface Grammar {
 
 const COMMANDS_PER_ROUND = 80;
 
-export async function expectSameReplies(t: TestContext, grammar: Grammar): Promise<void> {
+export async function expectSameReplies(t: TestContext, grammar: CommandGrammar): Promise<void> {
   const port = await startRedisServer(t);
   if (port === undefined) return;
   const database = await respDatabase();
@@ -30,8 +30,8 @@ export async function expectSameReplies(t: TestContext, grammar: Grammar): Promi
   const ours = await connect(t, database.port);
   const theirs = await connect(t, port);
   const { seed, setup, normalize = (reply) => reply } = grammar;
-  const from = new RandomWords(new SeededRandom(seed));
-  await replayable(seed, async () => {
+  const from = new RandomArguments(new SeededRandom(seed));
+  await reportSeedOnFailure(seed, async () => {
     for (let round = 0; round < rounds(40, 2_000); round++) {
       const random = Array.from({ length: COMMANDS_PER_ROUND }, () => randomCommand(from, grammar));
       const commands = [...setup, ...random.flat()];
@@ -49,7 +49,10 @@ export async function expectSameReplies(t: TestContext, grammar: Grammar): Promi
 }
 
 /** Generates a command. Blocking commands are wrapped in MULTI so that they do not wait. */
-function randomCommand(from: RandomWords, { commands, words }: Grammar): readonly string[] {
+function randomCommand(
+  from: RandomArguments,
+  { commands, words }: CommandGrammar,
+): readonly string[] {
   const [name = "", ...args] = from
     .of(commands)
     .split(" ")

@@ -1,19 +1,20 @@
 /** Administrative Redis commands, and the overflow handling of BITFIELD. */
 import { map } from "./conversation.ts";
-import type { Conversation, Expected } from "./conversation.ts";
+import type { Conversation, ExpectedReply } from "./conversation.ts";
 
-const arity = (name: string): Expected => `-ERR wrong number of arguments for '${name}' command`;
-const tooMany = (command: string, word: string): Expected => {
+const arity = (name: string): ExpectedReply =>
+  `-ERR wrong number of arguments for '${name}' command`;
+const tooMany = (command: string, word: string): ExpectedReply => {
   return `-ERR unknown subcommand or wrong number of arguments for '${word}'. Try ${command} HELP.`;
 };
-const notSet = (name: string, reason: string): Expected => {
+const notSet = (name: string, reason: string): ExpectedReply => {
   return `-ERR CONFIG SET failed (possibly related to argument '${name}') - ${reason}`;
 };
-const atLeast = (name: string, min: number): Expected => {
+const atLeast = (name: string, min: number): ExpectedReply => {
   return notSet(name, `argument must be between ${min} and 9223372036854775807 inclusive`);
 };
 
-export const upkeepConversations: readonly Conversation[] = [
+export const adminConversations: readonly Conversation[] = [
   {
     name: "slow commands, latencies, other databases",
     steps: [

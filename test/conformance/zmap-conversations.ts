@@ -1,11 +1,11 @@
 /** Ordered-map commands and their replies. Each conversation starts with an empty database. */
-import type { Conversation, Expected } from "./conversation.ts";
+import type { Conversation, ExpectedReply } from "./conversation.ts";
 
 const badInteger = "-ERR value is not an integer or out of range";
 const badFloat = "-ERR value is not a valid float";
 const zeros = "\0".repeat(14);
 
-const entry = (name: string): Expected => [`$${name}`, `$${name.toUpperCase()}`];
+const entry = (name: string): ExpectedReply => [`$${name}`, `$${name.toUpperCase()}`];
 
 /** Steps that set the keys a to e to their capital letters. */
 const fiveLetters: Conversation["steps"] = ["a", "b", "c", "d", "e"].map((name) => {

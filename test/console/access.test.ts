@@ -8,7 +8,7 @@ import { after, before, describe, test } from "node:test";
 import type { TestContext } from "node:test";
 import type { Browser } from "playwright-core";
 import { consoleServer } from "./console-server.ts";
-import { skip, startBrowser, Visitor } from "./visitor.ts";
+import { skipWithoutBrowser, startBrowser, ConsoleDriver } from "./visitor.ts";
 
 /** Starts the server and returns its origin. */
 async function serve(t: TestContext, listener: RequestListener): Promise<string> {
@@ -18,19 +18,19 @@ async function serve(t: TestContext, listener: RequestListener): Promise<string>
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-async function logIn(visitor: Visitor, user: string, password: string): Promise<void> {
+async function logIn(visitor: ConsoleDriver, user: string, password: string): Promise<void> {
   await visitor.page.getByLabel("User").fill(user);
   await visitor.page.getByLabel("Password").fill(password);
   await visitor.press("Log in");
 }
 
-describe("access to the console", { skip }, () => {
+describe("access to the console", { skip: skipWithoutBrowser }, () => {
   let browser: Browser;
   before(async () => (browser = await startBrowser()));
   after(() => browser.close());
 
   const event = { topic: "mail", id: "a", in: 86_400_000, payload: "secret text" };
-  const buttons = (visitor: Visitor) =>
+  const buttons = (visitor: ConsoleDriver) =>
     visitor.page.getByRole("main").getByRole("button").allInnerTexts();
 
   test("behind a path prefix: login, per-operation permissions and an unresponsive server", async (t) => {
@@ -54,7 +54,7 @@ describe("access to the console", { skip }, () => {
       );
       asked.pipe(passed.on("error", () => answer.destroy()));
     });
-    const visitor = await Visitor.of(browser, `${proxy}/ops/db/console/`);
+    const visitor = await ConsoleDriver.of(browser, `${proxy}/ops/db/console/`);
     await visitor.open("event?topic=mail&id=a");
     assert.deepEqual(await visitor.barriers(), []);
     await logIn(visitor, "eye", "wrong");

@@ -7,11 +7,11 @@ import type { Browser } from "playwright-core";
 import { connect } from "../../src/client/connect.ts";
 import type { RemoteDatabase } from "../../src/client/connect.ts";
 import { ServerProcess } from "../support/server-process.ts";
-import { Visitor } from "./visitor.ts";
+import { ConsoleDriver } from "./visitor.ts";
 
 export interface ConsoleServer {
   readonly server: ServerProcess;
-  readonly visitor: Visitor;
+  readonly visitor: ConsoleDriver;
   /** A client of the same database, which bypasses the console. */
   readonly db: RemoteDatabase;
   command(...words: readonly (string | number)[]): Promise<unknown>;
@@ -28,7 +28,7 @@ export async function consoleServer(
     ...(password ? ["--requirepass", password] : []),
   ]);
   const db = await connect(String(server.ready.grpc), password ? { password } : {});
-  const visitor = await Visitor.of(browser, server.url("/console/"));
+  const visitor = await ConsoleDriver.of(browser, server.url("/console/"));
   const headers = {
     "content-type": "application/json",
     ...(password && { authorization: `Basic ${btoa(`default:${password}`)}` }),

@@ -6,9 +6,9 @@ import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
 import { untilEqual } from "../support/until.ts";
 import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
-import { skip, startBrowser } from "./visitor.ts";
+import { skipWithoutBrowser, startBrowser } from "./visitor.ts";
 
-describe("console actions on data", { skip }, () => {
+describe("console actions on data", { skip: skipWithoutBrowser }, () => {
   let browser: Browser;
   let own: ConsoleServer;
   before(async () => (own = await consoleServer((browser = await startBrowser()))));

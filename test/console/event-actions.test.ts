@@ -7,11 +7,11 @@ import { defineWorkflow } from "../../src/jobs/workflows/define-workflow.ts";
 import { untilEqual } from "../support/until.ts";
 import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
-import { skip, startBrowser } from "./visitor.ts";
+import { skipWithoutBrowser, startBrowser } from "./visitor.ts";
 
 const FAR = Date.UTC(2090, 0, 1);
 
-describe("console actions on events", { skip }, () => {
+describe("console actions on events", { skip: skipWithoutBrowser }, () => {
   let browser: Browser;
   let own: ConsoleServer;
   before(async () => (own = await consoleServer((browser = await startBrowser()))));

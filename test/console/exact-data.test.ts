@@ -5,7 +5,7 @@ import type { Browser } from "playwright-core";
 import { untilEqual } from "../support/until.ts";
 import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
-import { skip, startBrowser } from "./visitor.ts";
+import { skipWithoutBrowser, startBrowser } from "./visitor.ts";
 
 const MINUTE = 60_000;
 const HOUR = 3_600_000;
@@ -33,7 +33,7 @@ const everyType = [
 let browser: Browser;
 let own: ConsoleServer;
 
-describe("data fidelity in the console", { skip }, () => {
+describe("data fidelity in the console", { skip: skipWithoutBrowser }, () => {
   before(async () => (own = await consoleServer((browser = await startBrowser()))));
   after(() => own.stop().finally(() => browser.close()));
 

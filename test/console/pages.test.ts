@@ -12,7 +12,7 @@ import { projectRoot } from "../../tools/source-tree.ts";
 import { shopPages } from "./shop-pages.ts";
 import { startShop } from "./shop.ts";
 import type { Shop } from "./shop.ts";
-import { desktop, phone, skip, startBrowser, Visitor } from "./visitor.ts";
+import { desktop, phone, skipWithoutBrowser, startBrowser, ConsoleDriver } from "./visitor.ts";
 
 const pictures = process.env["CONSOLE_PICTURES"];
 
@@ -25,7 +25,7 @@ test("the console is less than 200 kB, compressed with gzip", () => {
   assert.ok(bytes > 50_000 && bytes < 200_000, `${bytes} bytes`);
 });
 
-describe("with a million events", { skip }, () => {
+describe("with a million events", { skip: skipWithoutBrowser }, () => {
   let [shop, browser]: [Shop?, Browser?] = [];
   before(async () => {
     shop = await startShop(1_000_000);
@@ -39,7 +39,7 @@ describe("with a million events", { skip }, () => {
   for (const [name, screen] of Object.entries({ desktop, phone })) {
     test(`each page obeys the content security policy, is accessible and escapes HTML: ${name}`, async () => {
       assert.ok(shop && browser);
-      const visitor = await Visitor.of(browser, shop.server.url("/console/"), screen);
+      const visitor = await ConsoleDriver.of(browser, shop.server.url("/console/"), screen);
       const { page, faults } = visitor;
       for (const { path, shows, picture } of shopPages(shop.deadId)) {
         await visitor.open(path);
@@ -60,7 +60,7 @@ describe("with a million events", { skip }, () => {
 
   test("a list loads more rows on scrolling, and renders only those near the viewport", async () => {
     assert.ok(shop && browser);
-    const visitor = await Visitor.of(browser, shop.server.url("/console/"));
+    const visitor = await ConsoleDriver.of(browser, shop.server.url("/console/"));
     await visitor.open("topic?topic=emails&from=%2B1d");
     const rows = "document.querySelector('table[aria-label=Events]')?.ariaRowCount";
     await visitor.until(`scrollTo(0, 1e9), ${rows} > 600`);

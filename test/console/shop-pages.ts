@@ -1,5 +1,5 @@
 /** Lists every console page of the shop database, with a text that appears once it has loaded. */
-import { markup } from "./shop.ts";
+import { htmlInjectionProbe } from "./shop.ts";
 
 export interface ShopPage {
   readonly path: string;
@@ -11,7 +11,7 @@ export interface ShopPage {
 const query = new URLSearchParams({
   q: "SELECT mean(usage) FROM cpu\nWHERE $range\nGROUP BY time(2m), host",
 });
-const named = encodeURIComponent(markup);
+const named = encodeURIComponent(htmlInjectionProbe);
 
 /** Returns the pages. `deadId` is the id of a dead letter in the topic "emails". */
 export function shopPages(deadId: string): readonly ShopPage[] {
@@ -24,7 +24,10 @@ export function shopPages(deadId: string): readonly ShopPage[] {
     { path: "topic?topic=emails&tab=settings", shows: "Ack timeout" },
     { path: "search?filter=region%3Deu", shows: /user-\d+@example/ },
     { path: `event?topic=emails&id=${deadId}`, shows: /^Dead letter in mailer/, picture: "event" },
-    { path: `event?topic=exports&id=${named}`, shows: `${markup}=${markup}` },
+    {
+      path: `event?topic=exports&id=${named}`,
+      shows: `${htmlInjectionProbe}=${htmlInjectionProbe}`,
+    },
     { path: "event?topic=emails&id=welcome-1x", shows: "has no event with this id" },
     { path: "groups", shows: "billing" },
     {
@@ -41,9 +44,9 @@ export function shopPages(deadId: string): readonly ShopPage[] {
     { path: `series?db=telemetry&view=table#${query}`, shows: "cpu host=api-1" },
     { path: `keys?key=${named}`, shows: "Download" },
     { path: "keys?prefix=customer:&key=customer:1", shows: "Customer 1" },
-    { path: "maps", shows: markup },
+    { path: "maps", shows: htmlInjectionProbe },
     { path: "documents?bucket=customers&id=3", shows: '"name": "Customer 3"' },
-    { path: "documents?bucket=notes", shows: markup },
+    { path: "documents?bucket=notes", shows: htmlInjectionProbe },
     { path: "activity", shows: "Audit log" },
     { path: "queries", shows: "There are none." },
     { path: "users?user=default", shows: "May do everything" },

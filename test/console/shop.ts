@@ -21,7 +21,7 @@ const DAY = 86_400_000;
 const OUTAGE_MS = 14 * MINUTE;
 
 /** A string that would load an image and run code if a page failed to escape it. */
-export const markup = '<img src="x" onerror="window.wasRun=true">';
+export const htmlInjectionProbe = '<img src="x" onerror="window.wasRun=true">';
 
 /** The topics, with their relative shares of the events. */
 const topics = { emails: 10, reminders: 5, invoices: 2, webhooks: 2, exports: 1 } as const;
@@ -166,12 +166,12 @@ async function writeData(db: CoreDatabase): Promise<void> {
   await db.series("telemetry").createDatabase();
   await db.events.publish({
     topic: "exports",
-    id: markup,
+    id: htmlInjectionProbe,
     in: 40 * DAY,
-    payload: markup,
-    meta: { [markup]: markup },
+    payload: htmlInjectionProbe,
+    meta: { [htmlInjectionProbe]: htmlInjectionProbe },
   });
-  const cities = ["Rome", "Oslo", "Lima", markup];
+  const cities = ["Rome", "Oslo", "Lima", htmlInjectionProbe];
   await db.transact((tx) => {
     for (let id = 1; id <= 300; id++) {
       tx.keys().set(`session:${id}`, JSON.stringify({ customer: id, cart: [id % 7, id % 11] }));
@@ -184,10 +184,13 @@ async function writeData(db: CoreDatabase): Promise<void> {
         age: 20 + (id % 50),
       });
     }
-    tx.keys().set(markup, markup);
+    tx.keys().set(htmlInjectionProbe, htmlInjectionProbe);
     tx.keys().set("logo", new Uint8Array([0x89, 0x50, 0x4e, 0x47, 0, 255]));
-    tx.zmap().set(markup, markup);
-    tx.bucket("notes").insert({ _id: markup, [markup]: markup });
+    tx.zmap().set(htmlInjectionProbe, htmlInjectionProbe);
+    tx.bucket("notes").insert({
+      _id: htmlInjectionProbe,
+      [htmlInjectionProbe]: htmlInjectionProbe,
+    });
   });
 }
 

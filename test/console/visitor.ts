@@ -12,18 +12,21 @@ const axeSource = readFileSync(
   "utf8",
 );
 /** A generous timeout that allows for a very busy machine. */
-const PATIENCE_MS = 90_000;
+const TIMEOUT_MS = 90_000;
 
 export const desktop = { viewport: { width: 1360, height: 860 } } as const;
 export const phone = { viewport: { width: 390, height: 800 }, colorScheme: "dark" } as const;
 
 const program = findServer("chromium");
-/** The `skip` option for browser tests. With CI=true, a missing browser fails the test instead. */
-export const skip =
+/**
+ * The `skipWithoutBrowser` option for browser tests. With CI=true, a missing browser fails the test
+ * instead.
+ */
+export const skipWithoutBrowser =
   program === undefined && process.env["CI"] !== "true" && "chromium is not installed";
 
 export function startBrowser(): Promise<Browser> {
-  return chromium.launch({ executablePath: program ?? "chromium", timeout: PATIENCE_MS });
+  return chromium.launch({ executablePath: program ?? "chromium", timeout: TIMEOUT_MS });
 }
 
 interface Finding {
@@ -32,7 +35,7 @@ interface Finding {
   readonly nodes: readonly { readonly html: string }[];
 }
 
-export class Visitor {
+export class ConsoleDriver {
   readonly page: Page;
   /** Content security policy violations and uncaught page errors. */
   readonly faults: string[] = [];
@@ -48,10 +51,10 @@ export class Visitor {
     browser: Browser,
     base: string,
     options: BrowserContextOptions = desktop,
-  ): Promise<Visitor> {
+  ): Promise<ConsoleDriver> {
     const context = await browser.newContext({ timezoneId: "Europe/Berlin", ...options });
-    context.setDefaultTimeout(PATIENCE_MS);
-    const visitor = new Visitor(await context.newPage(), base);
+    context.setDefaultTimeout(TIMEOUT_MS);
+    const visitor = new ConsoleDriver(await context.newPage(), base);
     await context.exposeFunction("violated", (text: string) => visitor.faults.push(text));
     await context.addInitScript(
       'addEventListener("securitypolicyviolation", (e) => violated(e.violatedDirective))',
@@ -113,7 +116,7 @@ export class Visitor {
   }
 
   /** Submits a dialog and waits for it to close. */
-  async complete(...given: Parameters<Visitor["submit"]>): Promise<void> {
+  async complete(...given: Parameters<ConsoleDriver["submit"]>): Promise<void> {
     await this.submit(...given);
     const dialog = this.page.getByRole("dialog");
     await dialog

@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { connect, open } from "../../src/index.ts";
 import type { KeysApi, SortedEntry, SortedRangeOptions } from "../../src/index.ts";
-import { itemsOf, openLibrary } from "../support/library-database.ts";
+import { collectItems, openLibrary } from "../support/library-database.ts";
 import { SimulatedShards } from "../support/simulated-shards.ts";
 
 const shown = (entry: SortedEntry | undefined) => entry && `${entry.member}=${entry.score}`;
@@ -75,8 +75,8 @@ async function allTypes(keys: KeysApi, key = "key"): Promise<void> {
   ] as const) {
     await run(keys, key);
     assert.equal(await keys.type(key), type);
-    assert.equal(String(await itemsOf(keys.scan({ type }))), key);
-    assert.deepEqual(await itemsOf(keys.scan({ type: "stream" })), []);
+    assert.equal(String(await collectItems(keys.scan({ type }))), key);
+    assert.deepEqual(await collectItems(keys.scan({ type: "stream" })), []);
     await assert.rejects(keys[type === "list" ? "sorted" : "list"].take(key), {
       message: new RegExp(`wrong kind of value: key .* is a ${type}, not a (list|zset)$`),
     });

@@ -21,9 +21,9 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
-import { patient } from "../support/cluster-deadlines.ts";
+import { longTimeoutOptions } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
-import { programs, requireServer } from "../support/real-server.ts";
+import { findExecutables, requireServer } from "../support/real-server.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { SimulatedStream, noFaults } from "../support/simulated-stream.ts";
 import { until } from "../support/until.ts";
@@ -31,7 +31,7 @@ import { logContract } from "./log-contract.ts";
 
 /** Test every installed version, because operators also run their distribution's older one. */
 const programByVersion = new Map(
-  programs("nats-server").map((program) => {
+  findExecutables("nats-server").map((program) => {
     return [execFileSync(program, ["--version"], { encoding: "utf8" }).trim(), program];
   }),
 );
@@ -80,7 +80,7 @@ class Servers {
   constructor(program: string) {
     before(async () => {
       this.#cluster = await NatsCluster.start(program);
-      this.#connection = await connectNats(this.#cluster.addresses, patient);
+      this.#connection = await connectNats(this.#cluster.addresses, longTimeoutOptions);
     });
     after(async () => {
       await this.#connection?.close();
@@ -92,11 +92,15 @@ class Servers {
     return must(this.#cluster);
   }
 
-  manager(timeout: number = patient.timeoutMs): Promise<JetStreamManager> {
+  manager(timeout: number = longTimeoutOptions.timeoutMs): Promise<JetStreamManager> {
     return jetstreamManager(must(this.#connection), { timeout, checkAPI: false });
   }
 
-  readonly open = async (shard: string, leadership = 1, timeoutMs: number = patient.timeoutMs) => {
+  readonly open = async (
+    shard: string,
+    leadership = 1,
+    timeoutMs: number = longTimeoutOptions.timeoutMs,
+  ) => {
     const place = { shard, replicas: 3, timeoutMs };
     const { stream } = await openNatsLogStream(must(this.#connection), place);
     return openStreamLog({ stream, epoch: epoch(leadership), clock, random });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { defineJob, defineWorkflow, JobError, PermanentError } from "../../src/index.ts";
 import type { ChildResult, Database, Json } from "../../src/index.ts";
-import { itemsOf, latch, quietly } from "../support/library-database.ts";
+import { collectItems, latch, ignoreFailures } from "../support/library-database.ts";
 import { until } from "../support/until.ts";
 
 const numbers = (length: number): number[] => Array.from({ length }, (_, n) => n);
@@ -56,7 +56,7 @@ export const jobScenarios: Readonly<Record<string, (db: Database) => Promise<voi
     });
     await assert.rejects(refused, { code: "INVALID_ARGUMENT", message: /field type conflict/ });
     for (const key of keys) assert.equal(await db.keys.get(key), undefined);
-    const rows = await itemsOf(meter.rows("SELECT * FROM usage"));
+    const rows = await collectItems(meter.rows("SELECT * FROM usage"));
     assert.deepEqual(rows, [
       { time: 2000, n: 2 },
       { time, n: 7 },
@@ -96,7 +96,7 @@ export const jobScenarios: Readonly<Record<string, (db: Database) => Promise<voi
     const retry = { attempts: 3, backoffMs: 1, jitter: 0.5 };
     const job = defineJob<string>("charge", { retry, deadLetterTopic: "uncharged" });
     const attempts: Record<string, string | undefined> = {};
-    db.jobs.work(job, quietly, (kind) => {
+    db.jobs.work(job, ignoreFailures, (kind) => {
       throw kind === "permanent" ? new PermanentError("Declined") : new Error("Declined");
     });
     db.jobs.work(defineJob<string>("uncharged"), {}, (kind, { event }) => {
@@ -146,8 +146,8 @@ export const jobScenarios: Readonly<Record<string, (db: Database) => Promise<voi
     const start = () => db.jobs.batch("night", children, { then: report.call() });
     const [join] = await Promise.all([start(), start()]);
     await db.jobs.handle(usage, "0").cancel();
-    db.jobs.work(report, {}, (_, run) => itemsOf(run.children()));
-    db.jobs.work(usage, { concurrency: 8, ...quietly }, (n) => {
+    db.jobs.work(report, {}, (_, run) => collectItems(run.children()));
+    db.jobs.work(usage, { concurrency: 8, ...ignoreFailures }, (n) => {
       if (n === 1) throw new PermanentError("No");
       return n;
     });
@@ -189,8 +189,8 @@ export const jobScenarios: Readonly<Record<string, (db: Database) => Promise<voi
     const parent = defineWorkflow("squares", (flow) => {
       return Promise.all(numbers(25).map((n) => flow.child(`${n}`, child, n)));
     });
-    db.workflows.work(child, { concurrency: 8, ...quietly });
-    db.workflows.work(parent, quietly);
+    db.workflows.work(child, { concurrency: 8, ...ignoreFailures });
+    db.workflows.work(parent, ignoreFailures);
     const handle = await db.workflows.start(parent, "a", undefined);
     await assert.rejects(handle.result(), /Step "7" failed: Step "square" failed: Error: Broken/);
     isBroken = false;
@@ -207,7 +207,7 @@ export const jobScenarios: Readonly<Record<string, (db: Database) => Promise<voi
     const workflow = defineWorkflow("hanging", (flow) => {
       return flow.step("hang", ({ signal }) => new Promise(() => signals.push(signal)));
     });
-    db.workflows.work(workflow, quietly);
+    db.workflows.work(workflow, ignoreFailures);
     const handle = await db.workflows.start(workflow, "a", undefined);
     const signal = await until(() => signals[0]);
     assert.equal(await handle.cancel(), true);

@@ -2,16 +2,16 @@
 import assert from "node:assert/strict";
 import { defineWorkflow, PermanentError } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";
-import { Page } from "../support/browser.ts";
-import { asker } from "../support/http-jobs.ts";
-import { quietly } from "../support/library-database.ts";
+import { BrowserPage } from "../support/browser.ts";
+import { apiRequester } from "../support/http-jobs.ts";
+import { ignoreFailures } from "../support/library-database.ts";
 import { untilEqual } from "../support/until.ts";
 
 const longPoll = "result?waitMs=600000&stale=true";
 
 /** Each request has a new connection, so any process may receive it. */
-export async function jobsOverHttp(db: Database, origin: string): Promise<void> {
-  const ask = asker(new Page(origin, {}));
+export async function checkJobsOverHttp(db: Database, origin: string): Promise<void> {
+  const ask = apiRequester(new BrowserPage(origin, {}));
   await ask("POST topics/http/events", { id: "a", payload: "x" });
   const result = ask(`GET topics/http/events/a/${longPoll}`);
   for await (const { deliveryId } of db.events.subscribe({ topic: "http", group: "workers" })) {
@@ -34,7 +34,7 @@ export async function jobsOverHttp(db: Database, origin: string): Promise<void> 
   const runs = "workflows/http/runs";
   const outcome = async () => (await ask(`GET topics/workflow.http/events/a/${longPoll}`))[1];
   for (const id of ["a", "b"]) assert.equal((await ask(`POST ${runs}`, { id }))[0], 201);
-  db.workflows.work(workflow, quietly);
+  db.workflows.work(workflow, ignoreFailures);
   await ask(`POST ${runs}/a/signal`, { name: "go", data: 7 });
   assert.equal((await outcome())["state"], "dead");
   assert.deepEqual(await ask(`POST ${runs}/a/retry`), [200, { retried: true }]);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { connect, defineJob, open } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";
-import { steadyFlags } from "../support/cluster-deadlines.ts";
+import { longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
@@ -11,7 +11,7 @@ import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { jobScenarios } from "./jobs-contract.ts";
 import { keyOrderScenario } from "./key-order-contract.ts";
-import { jobsOverHttp } from "./jobs-over-http.ts";
+import { checkJobsOverHttp } from "./jobs-over-http.ts";
 
 /** `interrupt` stops the server, and then restarts it or fails over to another. */
 async function runAll(t: TestContext, db: Database, interrupt?: () => Promise<unknown>) {
@@ -55,18 +55,20 @@ test("jobs and workflows with several processes", async (t) => {
     const { code, stderr } = await runCommand([...move, server.url("")]);
     assert.equal(code, 0, stderr);
   }
-  await t.test("over HTTP", () => jobsOverHttp(db, server.url("")));
+  await t.test("over HTTP", () => checkJobsOverHttp(db, server.url("")));
   await runAll(t, db);
 });
 
 test("jobs and workflows in a cluster, and across a failover", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const cluster = await ServerCluster.start(await openNatsAccount(program), { flags: steadyFlags });
+  const cluster = await ServerCluster.start(await openNatsAccount(program), {
+    flags: longLeaseFlags,
+  });
   t.after(() => cluster.close());
   const leader = await cluster.settled();
   const db = await connect(cluster.nodes.map(({ ready }) => ready.grpc));
   const [follower = assert.fail()] = cluster.followers(leader);
-  await t.test("over HTTP, at a follower", () => jobsOverHttp(db, follower.url("")));
+  await t.test("over HTTP, at a follower", () => checkJobsOverHttp(db, follower.url("")));
   await runAll(t, db, () => leader.stop("SIGTERM"));
 });

@@ -1,7 +1,7 @@
 /** A scenario for strict per-key ordering that runs in real time on every kind of deployment. */
 import assert from "node:assert/strict";
 import type { Database, EventDelivery } from "../../src/index.ts";
-import { dayMs, quietly } from "../support/library-database.ts";
+import { dayMs, ignoreFailures } from "../support/library-database.ts";
 import { until } from "../support/until.ts";
 
 const topic = "ordered";
@@ -31,7 +31,7 @@ export async function keyOrderScenario({ events }: Database): Promise<() => Prom
     if (event.id === "c1") await event.postponeKey(dayMs);
   };
   const workUntil = async (...ids: string[]): Promise<void> => {
-    const worker = events.work({ topic, group, concurrency: 8, ...quietly }, handle);
+    const worker = events.work({ topic, group, concurrency: 8, ...ignoreFailures }, handle);
     await until(() => ids.every((id) => started.includes(id)));
     await worker.close();
   };
@@ -54,7 +54,7 @@ async function refusesWithoutKeys(events: Database["events"]): Promise<void> {
   const plain = { topic: "without-keys" };
   await events.configureTopic(plain.topic, { maxAttempts: 1 });
   await events.publish({ ...plain, id: "a", at: Date.now(), payload: "a" });
-  const worker = events.work({ ...plain, ...quietly }, (event) => event.postponeKey(1));
+  const worker = events.work({ ...plain, ...ignoreFailures }, (event) => event.postponeKey(1));
   const result = await events.result(plain.topic, "a", { waitMs: Infinity });
   assert.match(JSON.stringify(result), /has no perKey limit/);
   await worker.close();

@@ -57,7 +57,7 @@ function testAppend(name: string, open: OpenHarness): void {
     assert.equal(log.head, 1);
     assert.equal(log.headTime, 1234);
     assert.equal(log.headEpoch, 5);
-    const [record] = await collect(log, 1);
+    const [record] = await readRecords(log, 1);
     assert.deepEqual(record, { index: 1, time: 1234, epoch: 5, body: "abc" });
     await log.close();
   });
@@ -88,10 +88,10 @@ function testAppend(name: string, open: OpenHarness): void {
       });
       await Promise.all(appends);
     }
-    assert.deepEqual(settled, sequence(1, index));
+    assert.deepEqual(settled, integerRange(1, index));
     assert.deepEqual(
       await readBodies(log, 1),
-      sequence(1, index).map((n) => `body ${n}`),
+      integerRange(1, index).map((n) => `body ${n}`),
     );
     await log.close();
   });
@@ -150,28 +150,28 @@ function testAppend(name: string, open: OpenHarness): void {
 function testRead(name: string, open: OpenHarness): void {
   test(`${name}: read() starts at any index and ends at the head`, async (context) => {
     const log = (await open(context)).log();
-    await fill(log, 1, 60);
+    await appendRecords(log, 1, 60);
     for (const from of [1, 2, 30, 59, 60]) {
-      const records = await collect(log, from);
+      const records = await readRecords(log, from);
       assert.deepEqual(
         records.map(({ index }) => index),
-        sequence(from, 60),
+        integerRange(from, 60),
       );
       assert.deepEqual(
         records.map(({ body }) => body),
-        sequence(from, 60).map(bodyOf),
+        integerRange(from, 60).map(recordBodyFor),
       );
     }
-    assert.deepEqual(await collect(log, 61), []);
-    assert.deepEqual(await collect(log, 1000), []);
+    assert.deepEqual(await readRecords(log, 61), []);
+    assert.deepEqual(await readRecords(log, 1000), []);
     await log.close();
   });
 
   test(`${name}: read() ends at the head of when it was called`, async (context) => {
     const log = (await open(context)).log();
-    await fill(log, 1, 3);
+    await appendRecords(log, 1, 3);
     const reading = log.read(logIndex(2));
-    await fill(log, 4, 8);
+    await appendRecords(log, 4, 8);
     const indexes: number[] = [];
     for await (const { index } of reading) indexes.push(index);
     assert.deepEqual(indexes, [2, 3]);
@@ -180,17 +180,17 @@ function testRead(name: string, open: OpenHarness): void {
 
   test(`${name}: read() runs alongside appends and other readers`, async (context) => {
     const log = (await open(context)).log();
-    await fill(log, 1, 40);
-    const readers = Promise.all([collect(log, 1), collect(log, 20), collect(log, 40)]);
-    await fill(log, 41, 80);
+    await appendRecords(log, 1, 40);
+    const readers = Promise.all([readRecords(log, 1), readRecords(log, 20), readRecords(log, 40)]);
+    await appendRecords(log, 41, 80);
     const [all, half, last] = await readers;
     assert.deepEqual(
       all.map(({ index }) => index),
-      sequence(1, 40),
+      integerRange(1, 40),
     );
     assert.deepEqual(
       half.map(({ index }) => index),
-      sequence(20, 40),
+      integerRange(20, 40),
     );
     assert.deepEqual(
       last.map(({ index }) => index),
@@ -201,9 +201,9 @@ function testRead(name: string, open: OpenHarness): void {
 
   test(`${name}: read() can be left early`, async (context) => {
     const log = (await open(context)).log();
-    await fill(log, 1, 10);
+    await appendRecords(log, 1, 10);
     for await (const { index } of log.read(logIndex(1))) if (index === 3) break;
-    await fill(log, 11, 12);
+    await appendRecords(log, 11, 12);
     await log.close();
   });
 }
@@ -211,36 +211,36 @@ function testRead(name: string, open: OpenHarness): void {
 function testTrim(name: string, open: OpenHarness): void {
   test(`${name}: trim() forgets only what is before its index`, async (context) => {
     const log = (await open(context)).log();
-    await fill(log, 1, 50);
+    await appendRecords(log, 1, 50);
     await log.trim(logIndex(30));
     assert.ok(log.first <= 30, `first is ${log.first}`);
     assert.equal((await log.stats()).firstIndex, log.first);
-    const kept = await collect(log, log.first);
+    const kept = await readRecords(log, log.first);
     assert.deepEqual(
       kept.map(({ index }) => index),
-      sequence(log.first, 50),
+      integerRange(log.first, 50),
     );
     if (log.first > 1) {
-      const before = collect(log, log.first - 1);
+      const before = readRecords(log, log.first - 1);
       await assert.rejects(before, (error) => isCronosError(error, "OUT_OF_RANGE"));
     }
     await log.trim(logIndex(10));
-    await fill(log, 51, 52);
-    assert.equal((await collect(log, 51)).length, 2);
+    await appendRecords(log, 51, 52);
+    assert.equal((await readRecords(log, 51)).length, 2);
     await log.close();
   });
 
   test(`${name}: trim() of everything keeps head, time and epoch`, async (context) => {
     const harness = await open(context);
-    await fill(harness.log(), 1, 20);
+    await appendRecords(harness.log(), 1, 20);
     await harness.log().trim(logIndex(21));
     await harness.reopen?.();
     const log = harness.log();
     assert.equal(log.head, 20);
-    assert.equal(log.headTime, timeOf(20));
+    assert.equal(log.headTime, recordTimeFor(20));
     assert.equal(log.headEpoch, 3);
-    await fill(log, 21, 22);
-    assert.deepEqual(await readBodies(log, 21), [21, 22].map(bodyOf));
+    await appendRecords(log, 21, 22);
+    assert.deepEqual(await readBodies(log, 21), [21, 22].map(recordBodyFor));
     await log.close();
   });
 }
@@ -251,21 +251,24 @@ function testFailure(name: string, open: OpenHarness): void {
     const { breakAppends, heal } = harness;
     if (breakAppends === undefined || heal === undefined) return context.skip("cannot fail");
     const log = harness.log();
-    await fill(log, 1, 5);
+    await appendRecords(log, 1, 5);
     breakAppends();
     const failure = await appendUntilFailure(log, 6);
     const { head } = log;
     await assert.rejects(append(log, head + 1), (error) => error === failure);
     await assert.rejects(log.recover());
-    assert.deepEqual(await readBodies(log, 1), sequence(1, head).map(bodyOf));
+    assert.deepEqual(await readBodies(log, 1), integerRange(1, head).map(recordBodyFor));
     heal();
     await assert.rejects(append(log, head + 1), (error) => error === failure);
     await log.recover();
     await log.recover();
-    await fill(log, head + 1, head + 9);
-    assert.deepEqual(await readBodies(log, 1), sequence(1, head + 9).map(bodyOf));
+    await appendRecords(log, head + 1, head + 9);
+    assert.deepEqual(await readBodies(log, 1), integerRange(1, head + 9).map(recordBodyFor));
     await harness.reopen?.();
-    assert.deepEqual(await readBodies(harness.log(), 1), sequence(1, head + 9).map(bodyOf));
+    assert.deepEqual(
+      await readBodies(harness.log(), 1),
+      integerRange(1, head + 9).map(recordBodyFor),
+    );
     await harness.log().close();
     return undefined;
   });
@@ -275,7 +278,7 @@ function testFailure(name: string, open: OpenHarness): void {
     const { breakAppends, heal, reopen } = harness;
     if (breakAppends === undefined || heal === undefined) return context.skip("cannot fail");
     const log = harness.log();
-    await fill(log, 1, 5);
+    await appendRecords(log, 1, 5);
     breakAppends();
     await appendUntilFailure(log, 6);
     const { head } = log;
@@ -284,17 +287,17 @@ function testFailure(name: string, open: OpenHarness): void {
     assert.equal(log.head, head);
     await reopen?.();
     assert.equal(harness.log().head, head);
-    await fill(harness.log(), head + 1, head + 2);
+    await appendRecords(harness.log(), head + 1, head + 2);
     await harness.log().close();
     return undefined;
   });
 
   test(`${name}: recover() of a log that is not broken does nothing`, async (context) => {
     const log = (await open(context)).log();
-    await fill(log, 1, 2);
+    await appendRecords(log, 1, 2);
     await log.recover();
-    await fill(log, 3, 4);
-    assert.equal((await collect(log, 1)).length, 4);
+    await appendRecords(log, 3, 4);
+    assert.equal((await readRecords(log, 1)).length, 4);
     await log.close();
   });
 }
@@ -306,12 +309,15 @@ function testReopen(name: string, open: OpenHarness): void {
     if (reopen === undefined) return context.skip("keeps nothing");
     let last = 0;
     for (const count of [0, 1, 40, 0, 7]) {
-      await fill(harness.log(), last + 1, last + count);
+      await appendRecords(harness.log(), last + 1, last + count);
       last += count;
       await reopen();
       assert.equal(harness.log().head, last);
-      assert.equal(harness.log().headTime, last === 0 ? 0 : timeOf(last));
-      assert.deepEqual(await readBodies(harness.log(), 1), sequence(1, last).map(bodyOf));
+      assert.equal(harness.log().headTime, last === 0 ? 0 : recordTimeFor(last));
+      assert.deepEqual(
+        await readBodies(harness.log(), 1),
+        integerRange(1, last).map(recordBodyFor),
+      );
     }
     await harness.log().close();
     return undefined;
@@ -323,14 +329,17 @@ function testReopen(name: string, open: OpenHarness): void {
     if (kill === undefined) return context.skip("keeps nothing");
     let last = 0;
     for (let round = 0; round < 5; round++) {
-      await fill(harness.log(), last + 1, last + 9);
+      await appendRecords(harness.log(), last + 1, last + 9);
       const settled = harness.log().head;
-      const unsettled = harness.log().append(makeRecord(settled + 1, [bodyOf(settled + 1)]));
+      const unsettled = harness.log().append(makeRecord(settled + 1, [recordBodyFor(settled + 1)]));
       unsettled.catch(() => undefined);
       await kill();
       const { head } = harness.log();
       assert.ok(head === settled || head === settled + 1, `head ${head}, settled ${settled}`);
-      assert.deepEqual(await readBodies(harness.log(), 1), sequence(1, head).map(bodyOf));
+      assert.deepEqual(
+        await readBodies(harness.log(), 1),
+        integerRange(1, head).map(recordBodyFor),
+      );
       last = head;
     }
     await harness.log().close();
@@ -342,7 +351,10 @@ function testReopen(name: string, open: OpenHarness): void {
 export function makeRecord(
   index: number,
   texts: readonly string[],
-  more: { readonly time: number; readonly epoch: number } = { time: timeOf(index), epoch: 3 },
+  more: { readonly time: number; readonly epoch: number } = {
+    time: recordTimeFor(index),
+    epoch: 3,
+  },
 ): LogAppend {
   return {
     index: logIndex(index),
@@ -353,17 +365,17 @@ export function makeRecord(
 }
 
 /** The body that fill() gives record `index`. */
-export function bodyOf(index: number): string {
+export function recordBodyFor(index: number): string {
   return `${index}:`.repeat(1 + ((index * 37) % 200));
 }
 
 /** The time that fill() gives record `index`. */
-export function timeOf(index: number): number {
+export function recordTimeFor(index: number): number {
   return 1_700_000_000_000 + index;
 }
 
 function append(log: Log, index: number): Promise<void> {
-  return log.append(makeRecord(index, [bodyOf(index)]));
+  return log.append(makeRecord(index, [recordBodyFor(index)]));
 }
 
 /** Appends until an append fails. Asserts that later ones get the same error, and returns it. */
@@ -386,11 +398,11 @@ async function appendUntilFailure(log: Log, from: number): Promise<unknown> {
 }
 
 /** Appends the records `from` to `to`, with as many in flight as the log allows. */
-export async function fill(log: Log, from: number, to: number): Promise<void> {
+export async function appendRecords(log: Log, from: number, to: number): Promise<void> {
   for (let index = from; index <= to;) {
     const appends: Promise<void>[] = [];
     while (appends.length < log.inFlightMax && index <= to) {
-      appends.push(log.append(makeRecord(index, [bodyOf(index)])));
+      appends.push(log.append(makeRecord(index, [recordBodyFor(index)])));
       index++;
     }
     await Promise.all(appends);
@@ -400,7 +412,7 @@ export async function fill(log: Log, from: number, to: number): Promise<void> {
 type ReadBack = Omit<LogRecord, "body"> & { readonly body: string };
 
 /** Reads all records starting at `from`, with their bodies as text. */
-export async function collect(log: Log, from: number): Promise<ReadBack[]> {
+export async function readRecords(log: Log, from: number): Promise<ReadBack[]> {
   const records: ReadBack[] = [];
   for await (const { index, time, epoch: recordEpoch, body } of log.read(logIndex(from))) {
     records.push({ index, time, epoch: recordEpoch, body: Buffer.from(body).toString() });
@@ -409,10 +421,10 @@ export async function collect(log: Log, from: number): Promise<ReadBack[]> {
 }
 
 async function readBodies(log: Log, from: number): Promise<string[]> {
-  return (await collect(log, from)).map(({ body }) => body);
+  return (await readRecords(log, from)).map(({ body }) => body);
 }
 
 /** Returns the integers from `from` to `to`, inclusive. */
-export function sequence(from: number, to: number): number[] {
+export function integerRange(from: number, to: number): number[] {
   return Array.from({ length: Math.max(0, to - from + 1) }, (_, index) => from + index);
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openNatsLogStream } from "../../src/log/jetstream/nats-log-stream.ts";
-import { patient } from "../support/cluster-deadlines.ts";
+import { longTimeoutOptions } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import { requireServer } from "../support/real-server.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
@@ -33,7 +33,7 @@ test("a log on three servers is followed while each of them is killed", async (t
   if (program === undefined) return;
   const cluster = await NatsCluster.start(program);
   t.after(() => cluster.stop());
-  const connection = await connectNats(cluster.addresses, patient);
+  const connection = await connectNats(cluster.addresses, longTimeoutOptions);
   t.after(() => connection.close());
   const clock = new RealClock();
   const alive = clock.keepAlive();

@@ -1,6 +1,6 @@
 /**
  * The child process of kill-events.test.ts. It runs an event workload until it is killed. Before
- * each further step, it writes a WorkerFact to standard output as a line of JSON.
+ * each further step, it writes a WorkerReport to standard output as a line of JSON.
  *
  *   events-worker <directory> <file with a plan as JSON>
  */
@@ -44,7 +44,7 @@ export interface KnownEvent {
 }
 
 /** A step that the worker reports to its parent. Times are Unix milliseconds. */
-export type WorkerFact =
+export type WorkerReport =
   | { readonly kind: "ready"; readonly ms: number; readonly cpuMs: number }
   | { readonly kind: "publish"; readonly ids: readonly string[]; readonly at: readonly number[] }
   | { readonly kind: "published"; readonly ids: readonly string[] }
@@ -56,24 +56,24 @@ export type WorkerFact =
   | { readonly kind: "acking" | "acked" | "nacked" | "settled-late"; readonly id: string }
   | { readonly kind: "cancel"; readonly id: string }
   | { readonly kind: "cancelled"; readonly id: string; readonly count: number }
-  | { readonly kind: "dead"; readonly letters: readonly DeadFact[] }
+  | { readonly kind: "dead"; readonly letters: readonly DeadLetterReport[] }
   | { readonly kind: "pending"; readonly ids: readonly string[] };
 
-export interface DeadFact {
+export interface DeadLetterReport {
   readonly id: string;
   readonly attempts: number;
   readonly lastError: string;
 }
 
 /** How the subscriber treats an event. It is encoded in the last character of the event's id. */
-export type Character = "good" | "poison" | "flaky" | "ignored";
+export type EventTreatment = "good" | "poison" | "flaky" | "ignored";
 
-export function characterOf(id: string): Character {
+export function treatmentOf(id: string): EventTreatment {
   const last = id.charAt(id.length - 1);
   return last === "p" ? "poison" : last === "f" ? "flaky" : last === "i" ? "ignored" : "good";
 }
 
-function say(fact: WorkerFact): void {
+function say(fact: WorkerReport): void {
   writeSync(1, `${JSON.stringify(fact)}\n`);
 }
 
@@ -176,7 +176,7 @@ class Worker {
 
   async #settle(delivery: EventDelivery): Promise<void> {
     const { id, attempt } = delivery;
-    const character = characterOf(id);
+    const character = treatmentOf(id);
     if (character === "ignored" && attempt === 1) return;
     const isBad = character === "poison" || (character === "flaky" && attempt < maxAttempts);
     if (!isBad) say({ kind: "acking", id });
@@ -199,8 +199,8 @@ class Worker {
     }
   }
 
-  async #deadLetters(): Promise<DeadFact[]> {
-    const letters: DeadFact[] = [];
+  async #deadLetters(): Promise<DeadLetterReport[]> {
+    const letters: DeadLetterReport[] = [];
     for (let after: string | undefined; ;) {
       const query = { topic, group, limit: 1000, ...(after === undefined ? {} : { after }) };
       const page = await this.#db.events.listDeadLetters(query);

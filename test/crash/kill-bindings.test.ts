@@ -11,9 +11,9 @@ import type { TestContext } from "node:test";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerProcess } from "../support/server-process.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 import { until } from "../support/until.ts";
-import { database, select } from "./series-writer.ts";
+import { database, querySeries } from "./series-writer.ts";
 
 const batchSize = 20;
 const lifeMsMax = 500;
@@ -34,10 +34,10 @@ class Hunt {
   async round(): Promise<void> {
     const server = await ServerProcess.start(this.#directory);
     try {
-      await select(server.url(""), `CREATE DATABASE ${database}`);
+      await querySeries(server.url(""), `CREATE DATABASE ${database}`);
       if (this.#next === 0) {
         const binding = `b ON ${database} FROM TOPIC readings INTO bound TAGS sensor`;
-        await select(server.url(""), `CREATE BINDING ${binding}`);
+        await querySeries(server.url(""), `CREATE BINDING ${binding}`);
       }
       const publishing = this.#publish(server);
       await scenarioPause(100 + this.#random.below(lifeMsMax));
@@ -60,7 +60,7 @@ class Hunt {
       const explain = (): string => `events without a point: ${missing().slice(0, 10).join()}`;
       await until(
         async () => {
-          const [table] = await select(server.url(""), "SELECT sensor, v FROM bound");
+          const [table] = await querySeries(server.url(""), "SELECT sensor, v FROM bound");
           found = (table?.values ?? []).map((row) => String(row[1]));
           return missing().length === 0;
         },
@@ -119,6 +119,6 @@ async function hunt(context: TestContext, seed: number): Promise<void> {
 
 for (const seed of seeds(1, 1)) {
   test(`events become points exactly once, seed ${seed}`, async (context) => {
-    await replayable(seed, () => hunt(context, seed));
+    await reportSeedOnFailure(seed, () => hunt(context, seed));
   });
 }

@@ -11,7 +11,7 @@ import type { TestContext } from "node:test";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerProcess } from "../support/server-process.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 import { until } from "../support/until.ts";
 
 const batchSize = 200;
@@ -137,6 +137,6 @@ async function hunt(context: TestContext, seed: number): Promise<void> {
 
 for (const seed of seeds(1, 1)) {
   test(`events write documents exactly once, seed ${seed}`, async (context) => {
-    await replayable(seed, () => hunt(context, seed));
+    await reportSeedOnFailure(seed, () => hunt(context, seed));
   });
 }

@@ -15,9 +15,9 @@ import { fsyncModes } from "../../src/engine/common/settings.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { bundledProgram } from "../support/bundled-program.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
-import { isTorture, replayable, rounds, seeds } from "../support/torture.ts";
+import { isTorture, reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 import { until } from "../support/until.ts";
-import type { WorkerFact, WorkerPlan } from "./events-worker.ts";
+import type { WorkerReport, WorkerPlan } from "./events-worker.ts";
 import { KillLedger } from "./kill-ledger.ts";
 
 const program = bundledProgram(join(import.meta.dirname, "events-worker.js"));
@@ -75,7 +75,7 @@ class Hunt {
     const ready = new Promise<void>((resolve) => {
       createInterface(child.stdout).on("line", (line) => {
         if (!line.endsWith("}")) return; // The kill truncated this line.
-        const fact = JSON.parse(line) as WorkerFact;
+        const fact = JSON.parse(line) as WorkerReport;
         if (fact.kind === "ready") {
           this.readyMs.push(fact.ms);
           this.readyCpuMs.push(fact.cpuMs);
@@ -124,6 +124,6 @@ async function hunt(context: TestContext, seed: number): Promise<void> {
 
 for (const seed of seeds(1, 1)) {
   test(`a repeatedly killed database keeps its guarantees, seed ${seed}`, async (context) => {
-    await replayable(seed, () => hunt(context, seed));
+    await reportSeedOnFailure(seed, () => hunt(context, seed));
   });
 }

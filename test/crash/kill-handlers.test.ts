@@ -13,9 +13,14 @@ import { test } from "node:test";
 import { processEndedMessage } from "../../src/models/events/deliveries/died-in-work.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { bundledProgram } from "../support/bundled-program.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
-import { mannerOf, manners, maxAttempts } from "./mortal-worker.ts";
-import type { DeadEvent, Manner, MortalFact, MortalPlan } from "./mortal-worker.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
+import { behaviourOf, handlerBehaviours, maxAttempts } from "./mortal-worker.ts";
+import type {
+  DeadEvent,
+  HandlerBehaviour,
+  CrashingWorkerReport,
+  CrashingWorkerPlan,
+} from "./mortal-worker.ts";
 
 const program = bundledProgram(join(import.meta.dirname, "mortal-worker.js"));
 
@@ -35,7 +40,7 @@ class Ledger {
     for (const id of ids) this.#events.set(id, { handedOut: [], failures: 0, state: "waits" });
   }
 
-  take(fact: MortalFact): void {
+  take(fact: CrashingWorkerReport): void {
     if (fact.kind === "settled") {
       this.dead = fact.dead;
       return;
@@ -74,7 +79,7 @@ class Ledger {
     assert.deepEqual(found.map(({ id }) => id).toSorted(), dead.map(([id]) => id).toSorted());
     for (const { id, attempts, lastError } of found) {
       assert.equal(attempts, maxAttempts);
-      if (!mannerOf(id).startsWith("refused")) assert.equal(lastError, processEndedMessage);
+      if (!behaviourOf(id).startsWith("refused")) assert.equal(lastError, processEndedMessage);
     }
     for (const [id, { state, failures }] of this.#events) {
       if (failures < maxAttempts) assert.match(state, /done/, id);
@@ -89,20 +94,23 @@ class Ledger {
 }
 
 /** Restarts the worker until all events are settled. */
-async function live(ids: readonly string[], how: Omit<MortalPlan, "publish">): Promise<Ledger> {
+async function live(
+  ids: readonly string[],
+  how: Omit<CrashingWorkerPlan, "publish">,
+): Promise<Ledger> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-handlers-"));
   const ledger = new Ledger(ids);
   try {
     for (let life = 0; ledger.dead === undefined; life++) {
       assert.ok(life <= ids.length * maxAttempts, "Each life ends an attempt");
-      const plan: MortalPlan = { ...how, publish: life === 0 ? ids : [] };
+      const plan: CrashingWorkerPlan = { ...how, publish: life === 0 ? ids : [] };
       const child = spawn(process.execPath, [program, directory, JSON.stringify(plan)], {
         stdio: ["ignore", "pipe", "pipe"],
       });
       const ended = once(child, "close");
       const [facts, errors] = await Promise.all([text(child.stdout), text(child.stderr), ended]);
       for (const line of facts.split("\n")) {
-        if (line.endsWith("}")) ledger.take(JSON.parse(line) as MortalFact);
+        if (line.endsWith("}")) ledger.take(JSON.parse(line) as CrashingWorkerReport);
       }
       assert.ok(facts !== "", errors);
       if (ledger.dead === undefined) ledger.died();
@@ -137,9 +145,9 @@ test("kill in a loop over a subscription: three attempts", async () => {
 
 for (const seed of seeds(2, 8)) {
   test(`a random mix of handler behaviours, seed ${seed}`, async (context) => {
-    await replayable(seed, async () => {
+    await reportSeedOnFailure(seed, async () => {
       const random = new SeededRandom(seed);
-      const all = Object.keys(manners) as Manner[];
+      const all = Object.keys(handlerBehaviours) as HandlerBehaviour[];
       const deadly = all.filter((manner) => /kill|exit|throw/.test(manner));
       const harmless = all.filter((manner) => !deadly.includes(manner));
       const ids = Array.from({ length: rounds(16, 60) }, (_, n) => {

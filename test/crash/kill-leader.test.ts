@@ -9,11 +9,11 @@ import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { failoverFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import type { NatsAccount } from "../support/nats-account.ts";
-import { rowsOfNodes } from "../support/node-rows.ts";
+import { hashNodeRows } from "../support/node-rows.ts";
 import { requireServer } from "../support/real-server.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 import { RespWriter } from "./resp-writer.ts";
 
 const writerCount = 4;
@@ -65,7 +65,7 @@ async function hunt(context: TestContext, program: string, seed: number): Promis
     context.diagnostic(`seed ${seed}, ${count} kills, ${run.acknowledged} acknowledged writes`);
     for (const node of cluster.nodes) await node.stop("SIGKILL");
     const directories = cluster.nodes.map(({ directory }) => directory);
-    const rows = await rowsOfNodes(cluster.nats.addresses, directories);
+    const rows = await hashNodeRows(cluster.nats.addresses, directories);
     assert.deepEqual(rows, [rows[0], rows[0], rows[0]]);
   } finally {
     await cluster.close();
@@ -75,6 +75,6 @@ async function hunt(context: TestContext, program: string, seed: number): Promis
 for (const seed of seeds(1, 1)) {
   test(`a cluster keeps acknowledged writes when its leader is killed under load, seed ${seed}`, async (t) => {
     const program = requireServer(t, "nats-server");
-    if (program !== undefined) await replayable(seed, () => hunt(t, program, seed));
+    if (program !== undefined) await reportSeedOnFailure(seed, () => hunt(t, program, seed));
   });
 }

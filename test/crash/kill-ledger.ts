@@ -7,8 +7,8 @@
  */
 import assert from "node:assert/strict";
 import { processEndedMessage } from "../../src/models/events/deliveries/died-in-work.ts";
-import { characterOf, maxAttempts } from "./events-worker.ts";
-import type { DeadFact, KnownEvent, WorkerFact } from "./events-worker.ts";
+import { treatmentOf, maxAttempts } from "./events-worker.ts";
+import type { DeadLetterReport, KnownEvent, WorkerReport } from "./events-worker.ts";
 
 interface EventState {
   readonly id: string;
@@ -38,7 +38,7 @@ export class KillLedger {
   readonly #events = new Map<string, EventState>();
   /** The batches whose publish was not confirmed, keyed by their first id. */
   readonly #open = new Map<string, readonly string[]>();
-  #dead = new Map<string, DeadFact>();
+  #dead = new Map<string, DeadLetterReport>();
   #pending: ReadonlySet<string> = new Set();
   #life = 0;
   #repeated = 0;
@@ -47,7 +47,7 @@ export class KillLedger {
     this.#life++;
   }
 
-  take(fact: WorkerFact): void {
+  take(fact: WorkerReport): void {
     switch (fact.kind) {
       case "ready":
         return;
@@ -118,7 +118,7 @@ export class KillLedger {
       else if (!stored || cancel === "done") continue;
       else if (at > now) {
         if (!this.#pending.has(id) && cancel === "none") missing.push(`${id}: not pending`);
-      } else if (characterOf(id) === "poison") {
+      } else if (treatmentOf(id) === "poison") {
         if (!this.#dead.has(id)) missing.push(`${id}: not a dead letter`);
       } else if (acked === false && !this.#dead.has(id)) {
         missing.push(`${id}: not delivered, due ${at}`);
@@ -207,16 +207,16 @@ export class KillLedger {
     event.cancel = "done";
   }
 
-  #died(letters: readonly DeadFact[]): void {
+  #died(letters: readonly DeadLetterReport[]): void {
     this.#dead = new Map(letters.map((letter) => [letter.id, letter]));
     assert.equal(this.#dead.size, letters.length, "a dead letter is listed twice");
     for (const { id, attempts, lastError } of letters) {
       assert.equal(attempts, maxAttempts, `attempts of dead letter ${id}`);
       const isRefused = lastError === `refused ${id}`;
-      if (characterOf(id) === "poison")
+      if (treatmentOf(id) === "poison")
         assert.ok(isRefused || lastError === processEndedMessage, lastError);
       assert.ok(this.#event(id).acked !== true, `${id} is acknowledged and a dead letter`);
-      const character = characterOf(id);
+      const character = treatmentOf(id);
       // A good event can only die if timeouts or kills used up all of its attempts.
       assert.ok(character !== "good" || this.#event(id).deliveries >= maxAttempts, `${id} died`);
     }

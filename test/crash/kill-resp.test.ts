@@ -12,9 +12,9 @@ import type { TestContext } from "node:test";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerProcess } from "../support/server-process.ts";
-import { isTorture, replayable, rounds, seeds } from "../support/torture.ts";
+import { isTorture, reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 import { until } from "../support/until.ts";
-import { connect, RespWriter, sharedCounter } from "./resp-writer.ts";
+import { connectWithoutRetry, RespWriter, sharedCounter } from "./resp-writer.ts";
 
 const writerCount = 6;
 const lifeMsMax = 500;
@@ -64,7 +64,7 @@ class Hunt {
   }
 
   async #verifyCounts(port: number): Promise<void> {
-    const redis = connect(port);
+    const redis = connectWithoutRetry(port);
     try {
       const counted = this.#writers.flatMap((writer) => writer.counted);
       const count = Number((await redis.get(sharedCounter)) ?? 0);
@@ -117,6 +117,6 @@ async function hunt(context: TestContext, seed: number): Promise<void> {
 
 for (const seed of seeds(1, 1)) {
   test(`a server killed under RESP load keeps acknowledged writes, seed ${seed}`, async (context) => {
-    await replayable(seed, () => hunt(context, seed));
+    await reportSeedOnFailure(seed, () => hunt(context, seed));
   });
 }

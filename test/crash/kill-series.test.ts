@@ -12,8 +12,8 @@ import type { TestContext } from "node:test";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerProcess } from "../support/server-process.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
-import { database, select, SeriesWriter } from "./series-writer.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
+import { database, querySeries, SeriesWriter } from "./series-writer.ts";
 
 const writerCount = 4;
 const lifeMsMax = 700;
@@ -48,7 +48,7 @@ class Hunt {
     const server = await ServerProcess.start(this.#directory, flags);
     try {
       const url = server.url("");
-      await select(url, `CREATE DATABASE ${database}`);
+      await querySeries(url, `CREATE DATABASE ${database}`);
       for (const writer of this.#writers) await writer.verify(url);
       await verifyCardinality(url);
       if (isLast) return;
@@ -64,10 +64,10 @@ class Hunt {
 
 /** The series count from the index must equal the number of listed series. */
 async function verifyCardinality(url: string): Promise<void> {
-  const [measurements] = await select(url, "SHOW MEASUREMENTS");
+  const [measurements] = await querySeries(url, "SHOW MEASUREMENTS");
   for (const [name] of measurements?.values ?? []) {
-    const [listed] = await select(url, `SHOW SERIES FROM ${String(name)}`);
-    const [counted] = await select(url, `SHOW SERIES EXACT CARDINALITY FROM ${String(name)}`);
+    const [listed] = await querySeries(url, `SHOW SERIES FROM ${String(name)}`);
+    const [counted] = await querySeries(url, `SHOW SERIES EXACT CARDINALITY FROM ${String(name)}`);
     assert.equal(counted?.values[0]?.[0], listed?.values.length, `series of ${String(name)}`);
   }
 }
@@ -86,6 +86,6 @@ async function hunt(context: TestContext, seed: number): Promise<void> {
 
 for (const seed of seeds(1, 1)) {
   test(`a server killed while writing points keeps acknowledged writes, seed ${seed}`, async (context) => {
-    await replayable(seed, () => hunt(context, seed));
+    await reportSeedOnFailure(seed, () => hunt(context, seed));
   });
 }

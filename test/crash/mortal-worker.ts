@@ -17,7 +17,7 @@ export const maxAttempts = 3;
 const retryBackoffMs = 40;
 
 /** The handler behaviours. Each event's id ends with the name of its behaviour. */
-export const manners = {
+export const handlerBehaviours = {
   quick: () => {},
   slow: () => scenarioPause(5),
   slower: () => scenarioPause(60),
@@ -36,9 +36,9 @@ export const manners = {
   },
 } as const satisfies Record<string, () => unknown>;
 
-export type Manner = keyof typeof manners;
+export type HandlerBehaviour = keyof typeof handlerBehaviours;
 
-export interface MortalPlan {
+export interface CrashingWorkerPlan {
   readonly concurrency: number;
   /** Events to publish first. */
   readonly publish: readonly string[];
@@ -46,7 +46,7 @@ export interface MortalPlan {
   readonly isLoop: boolean;
 }
 
-export type MortalFact =
+export type CrashingWorkerReport =
   | { readonly kind: "begin" | "end" | "refuse"; readonly id: string; readonly attempt: number }
   | { readonly kind: "settled"; readonly dead: readonly DeadEvent[] };
 
@@ -56,18 +56,18 @@ export interface DeadEvent {
   readonly lastError: string;
 }
 
-export function mannerOf(id: string): Manner {
-  return id.slice(id.indexOf(" ") + 1) as Manner;
+export function behaviourOf(id: string): HandlerBehaviour {
+  return id.slice(id.indexOf(" ") + 1) as HandlerBehaviour;
 }
 
-function say(fact: MortalFact): void {
+function say(fact: CrashingWorkerReport): void {
   writeSync(1, `${JSON.stringify(fact)}\n`);
 }
 
 async function handle({ id, attempt }: EventDelivery): Promise<void> {
   say({ kind: "begin", id, attempt });
   try {
-    await manners[mannerOf(id)]();
+    await handlerBehaviours[behaviourOf(id)]();
     say({ kind: "end", id, attempt });
   } catch (error) {
     say({ kind: "refuse", id, attempt });
@@ -75,7 +75,7 @@ async function handle({ id, attempt }: EventDelivery): Promise<void> {
   }
 }
 
-async function run(directory: string, plan: MortalPlan): Promise<void> {
+async function run(directory: string, plan: CrashingWorkerPlan): Promise<void> {
   const db = await open(directory);
   await db.events.configureTopic(topic, { partitions: 2, maxAttempts, retryBackoffMs });
   await db.events.createGroup(group, topic);
@@ -112,5 +112,5 @@ async function loop(events: AsyncIterable<EventDelivery>): Promise<void> {
 
 const [, program, directory, plan] = process.argv;
 if (program === import.meta.filename && directory !== undefined && plan !== undefined) {
-  void run(directory, JSON.parse(plan) as MortalPlan);
+  void run(directory, JSON.parse(plan) as CrashingWorkerPlan);
 }

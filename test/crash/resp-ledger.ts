@@ -8,7 +8,7 @@
  */
 import assert from "node:assert/strict";
 
-export type Op =
+export type WriteOperation =
   | { readonly kind: "set"; readonly key: string; readonly value: string; readonly at: number }
   | { readonly kind: "incr" | "del" | "zdel"; readonly key: string }
   | { readonly kind: "hset" | "hdel"; readonly key: string; readonly fields: readonly string[] }
@@ -17,7 +17,7 @@ export type Op =
   | { readonly kind: "publish" | "cancel"; readonly id: string; readonly at: number };
 
 /** The data of one writer. Expiry times are Unix milliseconds, or 0 for no expiry. */
-export interface Holding {
+export interface WriterState {
   readonly strings: Map<string, { readonly value: string; readonly at: number }>;
   readonly hashes: Map<string, { readonly fields: Map<string, string>; readonly at: number }>;
   readonly zmap: Map<string, string>;
@@ -27,7 +27,7 @@ export interface Holding {
 
 /** The data read from a server, and the time interval in which it was read. */
 export interface Observation {
-  readonly holding: Holding;
+  readonly holding: WriterState;
   /** Stored events, due or not. */
   readonly stored: ReadonlySet<string>;
   /** Events that the server lists as pending. */
@@ -36,7 +36,7 @@ export interface Observation {
   readonly to: number;
 }
 
-export function emptyHolding(): Holding {
+export function emptyWriterState(): WriterState {
   return { strings: new Map(), hashes: new Map(), zmap: new Map(), events: new Map() };
 }
 
@@ -44,7 +44,7 @@ export function emptyHolding(): Holding {
 const CLOCK_MS = 20;
 
 /** Returns the RESP command for an operation. */
-export function requestOf(op: Op, topic: string): readonly string[] {
+export function requestOf(op: WriteOperation, topic: string): readonly string[] {
   switch (op.kind) {
     case "set":
       return ["SET", op.key, op.value, ...(op.at === 0 ? [] : ["PXAT", String(op.at)])];
@@ -67,13 +67,13 @@ export function requestOf(op: Op, topic: string): readonly string[] {
 }
 
 /** Returns a copy of the state with the operations applied. */
-export function after(before: Holding, ops: readonly Op[]): Holding {
+export function stateAfter(before: WriterState, ops: readonly WriteOperation[]): WriterState {
   const next = structuredClone(before);
   for (const op of ops) apply(next, op);
   return next;
 }
 
-function apply(holding: Holding, op: Op): void {
+function apply(holding: WriterState, op: WriteOperation): void {
   const { strings, hashes, zmap, events } = holding;
   switch (op.kind) {
     case "set":
@@ -109,7 +109,10 @@ function apply(holding: Holding, op: Op): void {
   }
 }
 
-function changeFields({ hashes }: Holding, op: Op & { readonly kind: "hset" | "hdel" }): void {
+function changeFields(
+  { hashes }: WriterState,
+  op: WriteOperation & { readonly kind: "hset" | "hdel" },
+): void {
   const hash = hashes.get(op.key) ?? { fields: new Map<string, string>(), at: 0 };
   if (op.kind === "hdel") for (const field of op.fields) hash.fields.delete(field);
   else {
@@ -122,25 +125,25 @@ function changeFields({ hashes }: Holding, op: Op & { readonly kind: "hset" | "h
 }
 
 /** Describes how the observed data differs from `want`, or returns undefined if it matches. */
-export function mismatch(want: Holding, seen: Observation): string | undefined {
+export function mismatch(want: WriterState, seen: Observation): string | undefined {
   const { holding } = seen;
   for (const [key, { value, at }] of want.strings) {
     const found = holding.strings.get(key);
-    const text = `${key} is ${shown(found)} instead of ${shown({ value, at })}`;
+    const text = `${key} is ${canonicalJson(found)} instead of ${canonicalJson({ value, at })}`;
     if (found === undefined ? mustBeThere(at, seen) : mustBeGone(at, seen)) return text;
     if (found !== undefined && (found.value !== value || found.at !== at)) return text;
   }
   for (const key of holding.strings.keys()) if (!want.strings.has(key)) return `${key} is there`;
-  if (shown(holding.hashes) !== shown(want.hashes)) {
-    return `hashes ${shown(holding.hashes)} instead of ${shown(want.hashes)}`;
+  if (canonicalJson(holding.hashes) !== canonicalJson(want.hashes)) {
+    return `hashes ${canonicalJson(holding.hashes)} instead of ${canonicalJson(want.hashes)}`;
   }
-  if (shown(holding.zmap) !== shown(want.zmap)) {
-    return `ordered map ${shown(holding.zmap)} instead of ${shown(want.zmap)}`;
+  if (canonicalJson(holding.zmap) !== canonicalJson(want.zmap)) {
+    return `ordered map ${canonicalJson(holding.zmap)} instead of ${canonicalJson(want.zmap)}`;
   }
   return eventMismatch(want, seen);
 }
 
-function eventMismatch({ events }: Holding, seen: Observation): string | undefined {
+function eventMismatch({ events }: WriterState, seen: Observation): string | undefined {
   for (const [id, at] of events) {
     if (!seen.stored.has(id)) return `event ${id} is not stored`;
     if (!seen.pending.has(id) && mustBeThere(at, seen)) return `event ${id} is not pending`;
@@ -160,7 +163,7 @@ function mustBeGone(at: number, { from }: Observation): boolean {
 }
 
 /** Formats a value as JSON with sorted maps, so that equal contents give equal text. */
-function shown(value: unknown): string {
+function canonicalJson(value: unknown): string {
   return JSON.stringify(value, (_, part: unknown) => {
     return part instanceof Map ? Object.fromEntries([...part].toSorted(byKey)) : part;
   });
@@ -172,7 +175,7 @@ function byKey([a]: readonly [unknown, unknown], [b]: readonly [unknown, unknown
 
 export class RespLedger {
   /** The possible states. Entry n is the state after the first n unacknowledged writes. */
-  #states: Holding[] = [emptyHolding()];
+  #states: WriterState[] = [emptyWriterState()];
 
   #acknowledgedCount = 0;
 
@@ -182,8 +185,8 @@ export class RespLedger {
   }
 
   /** The state after all writes sent so far. */
-  get newest(): Holding {
-    return this.#states.at(-1) ?? emptyHolding();
+  get newest(): WriterState {
+    return this.#states.at(-1) ?? emptyWriterState();
   }
 
   /** The number of writes that were sent but not acknowledged. */
@@ -196,8 +199,8 @@ export class RespLedger {
     return new Set(this.#states.flatMap(({ events }) => [...events.keys()]));
   }
 
-  sent(ops: readonly Op[]): void {
-    this.#states.push(after(this.newest, ops));
+  sent(ops: readonly WriteOperation[]): void {
+    this.#states.push(stateAfter(this.newest, ops));
   }
 
   acknowledged(): void {
@@ -211,7 +214,7 @@ export class RespLedger {
     const wrong = this.#states.map((state) => mismatch(state, seen));
     const held = wrong.indexOf(undefined);
     assert.ok(held >= 0, `nothing that was sent leads here:\n${wrong.join("\n")}`);
-    this.#states = [this.#states[held] ?? emptyHolding()];
+    this.#states = [this.#states[held] ?? emptyWriterState()];
     this.#forgetThePast(seen);
     return held;
   }

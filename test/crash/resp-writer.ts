@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { Redis } from "ioredis";
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { RespLedger, emptyHolding, requestOf } from "./resp-ledger.ts";
-import type { Observation, Op } from "./resp-ledger.ts";
+import { RespLedger, emptyWriterState, requestOf } from "./resp-ledger.ts";
+import type { Observation, WriteOperation } from "./resp-ledger.ts";
 
 const stringKeys = 12;
 const soonKeys = 6;
@@ -39,7 +39,7 @@ export class RespWriter {
 
   /** Writes until the connection closes. Rejects if the server replies with an error. */
   async write(port: number): Promise<void> {
-    const redis = connect(port);
+    const redis = connectWithoutRetry(port);
     try {
       for (;;) {
         const atoms = 1 + this.#random.below(atomsInFlightMax);
@@ -59,7 +59,7 @@ export class RespWriter {
     if (form === 0) return this.#count(redis);
     const count = form < 6 ? 1 : 1 + this.#random.below(opsOfAtomMax);
     const [begin, end] = form < 6 ? [] : form < 8 ? ["MULTI", "EXEC"] : ["BEGIN", "COMMIT"];
-    const ops: Op[] = [];
+    const ops: WriteOperation[] = [];
     for (let n = 0; n < count; n++) ops.push(this.#op(begin === "BEGIN"));
     this.ledger.sent(ops);
     const requests = ops.map((op) => requestOf(op, this.#name));
@@ -81,7 +81,7 @@ export class RespWriter {
   }
 
   /** Picks an operation. Transactions set `nothingExpires`, as expiry could conflict with them. */
-  #op(nothingExpires: boolean): Op {
+  #op(nothingExpires: boolean): WriteOperation {
     const random = this.#random;
     const now = Date.now();
     const string = `${this.#name}:s${random.below(stringKeys)}`;
@@ -113,11 +113,11 @@ export class RespWriter {
     }
   }
 
-  #delete(keys: readonly string[]): Op {
+  #delete(keys: readonly string[]): WriteOperation {
     return { kind: "del", key: keys[this.#random.below(keys.length)] ?? "" };
   }
 
-  #hashOp(key: string, value: string): Op {
+  #hashOp(key: string, value: string): WriteOperation {
     const random = this.#random;
     const field = (): string => `f${random.below(10)}`;
     const form = random.below(4);
@@ -126,7 +126,7 @@ export class RespWriter {
     return { kind: "hset", key, fields: [field(), value, field(), `${value}+`] };
   }
 
-  #eventOp(now: number): Op {
+  #eventOp(now: number): WriteOperation {
     const random = this.#random;
     const id = `${this.#name}-${this.#next++}`;
     const far = [...this.ledger.newest.events].filter(([, at]) => at > now + farMs / 2);
@@ -143,7 +143,7 @@ export class RespWriter {
    * that were applied without being acknowledged.
    */
   async verify(port: number): Promise<number> {
-    const redis = connect(port);
+    const redis = connectWithoutRetry(port);
     try {
       return this.ledger.settle(await this.#observe(redis));
     } finally {
@@ -153,7 +153,7 @@ export class RespWriter {
 
   async #observe(redis: Redis): Promise<Observation> {
     const from = Date.now();
-    const holding = emptyHolding();
+    const holding = emptyWriterState();
     const names = Array.from({ length: stringKeys }, (_, n) => `${this.#name}:s${n}`);
     const soon = Array.from({ length: soonKeys }, (_, n) => `${this.#name}:e${n}`);
     for (const key of [...names, ...soon, `${this.#name}:n`]) {
@@ -208,7 +208,7 @@ async function observeHash(
 }
 
 /** Opens a connection that does not reconnect when the server dies. */
-export function connect(port: number): Redis {
+export function connectWithoutRetry(port: number): Redis {
   const redis = new Redis(port, "127.0.0.1", { retryStrategy: () => null });
   redis.on("error", () => {});
   return redis;

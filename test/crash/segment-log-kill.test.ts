@@ -9,7 +9,7 @@ import { logIndex } from "../../src/base/ids.ts";
 import type { FsyncMode } from "../../src/log/segments/segment-appender.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { rounds } from "../support/torture.ts";
-import { bodyOf, openWrittenLog } from "./segment-log-writer.ts";
+import { bodyOf, openLogUnderTest } from "./segment-log-writer.ts";
 
 const fsyncModes: readonly FsyncMode[] = ["batch", "every_event", "periodic"];
 
@@ -35,7 +35,7 @@ for (const fsyncMode of fsyncModes) {
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-kill-"));
     for (let round = 0; round < rounds(3, 100); round++) {
       const acknowledged = await killWriter([directory, fsyncMode], (round * 37) % 150);
-      const log = await openWrittenLog(directory, fsyncMode);
+      const log = await openLogUnderTest(directory, fsyncMode);
       assert.ok(log.head >= acknowledged, `${log.head} of ${acknowledged} are there`);
       assert.ok(log.head <= acknowledged + 64);
       let expected: number = log.first;

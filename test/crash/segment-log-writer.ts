@@ -13,7 +13,7 @@ import { RealRandom } from "../../src/ports/real-random.ts";
 const components = { disk: new RealDisk(), clock: new RealClock(), random: new RealRandom() };
 
 /** Opens the log under test. Segments are small, so that some kills hit a segment switch. */
-export function openWrittenLog(directory: string, fsyncMode: FsyncMode) {
+export function openLogUnderTest(directory: string, fsyncMode: FsyncMode) {
   return openSegmentLog(directory, components, { fsyncMode, segmentBytes: 1024 * 1024 });
 }
 
@@ -24,7 +24,7 @@ export function bodyOf(index: number): Buffer {
 
 const [program, directory, fsyncMode] = process.argv.slice(1);
 if (program === import.meta.filename && directory !== undefined && fsyncMode !== undefined) {
-  const log = await openWrittenLog(directory, fsyncMode as FsyncMode);
+  const log = await openLogUnderTest(directory, fsyncMode as FsyncMode);
   let next = log.head + 1;
   const keepWriting = async () => {
     for (;;) {

@@ -15,7 +15,7 @@ export type Fields = Readonly<Record<string, Cell>>;
 /** The rows of a series, keyed by Unix milliseconds. */
 type Rows = Map<number, Fields>;
 /** The data of one writer, keyed by measurement and then by the value of tag `s`. */
-export type Holding = Map<string, Map<string, Rows>>;
+export type SeriesWriterState = Map<string, Map<string, Rows>>;
 
 export interface SentPoint {
   readonly measurement: string;
@@ -24,7 +24,7 @@ export interface SentPoint {
   readonly fields: Fields;
 }
 
-export type Request =
+export type SeriesWriterRequest =
   | { readonly kind: "lines"; readonly points: readonly SentPoint[] }
   | {
       readonly kind: "delete";
@@ -37,19 +37,19 @@ export type Request =
   | { readonly kind: "drop measurement"; readonly measurement: string };
 
 export class SeriesLedger {
-  #holding: Holding = new Map();
+  #holding: SeriesWriterState = new Map();
   /** The request that is in flight. */
-  #open: Request | undefined;
+  #open: SeriesWriterRequest | undefined;
   /** The series of each measurement that were written and not dropped. Some may be empty. */
   readonly #known = new Map<string, Set<string>>();
   readonly counts = { answered: 0, points: 0, halfDone: 0 };
 
   /** The expected data. After a kill, it is only valid once settle() has run. */
-  get holding(): Holding {
+  get holding(): SeriesWriterState {
     return this.#holding;
   }
 
-  sent(request: Request): void {
+  sent(request: SeriesWriterRequest): void {
     assert.equal(this.#open, undefined, "One request at a time");
     this.#open = request;
   }
@@ -63,7 +63,7 @@ export class SeriesLedger {
   }
 
   /** Checks the data of a restarted server and resolves the outcome of the open request. */
-  settle(seen: Holding): void {
+  settle(seen: SeriesWriterState): void {
     const request = this.#open;
     this.#open = undefined;
     if (request === undefined) return same(this.#holding, seen);
@@ -85,7 +85,7 @@ export class SeriesLedger {
   }
 
   /** Applies lines one at a time until the expected data matches the observed data. */
-  #settleLines(points: readonly SentPoint[], seen: Holding): void {
+  #settleLines(points: readonly SentPoint[], seen: SeriesWriterState): void {
     const wrong = new Set<string>();
     for (const [place, reason] of mismatches(this.#holding, seen)) {
       assert.ok(
@@ -107,7 +107,10 @@ export class SeriesLedger {
   }
 
   /** Accepts the removal of any points in the deleted range. All others must be unchanged. */
-  #settleDelete(request: Request & { readonly kind: "delete" }, seen: Holding): void {
+  #settleDelete(
+    request: SeriesWriterRequest & { readonly kind: "delete" },
+    seen: SeriesWriterState,
+  ): void {
     for (const [series, rows] of this.#holding.get(request.measurement) ?? []) {
       for (const time of rows.keys()) {
         const isThere = seen.get(request.measurement)?.get(series)?.has(time) === true;
@@ -117,7 +120,7 @@ export class SeriesLedger {
     same(this.#holding, seen);
   }
 
-  #apply(request: Request): void {
+  #apply(request: SeriesWriterRequest): void {
     switch (request.kind) {
       case "lines":
         for (const point of request.points) this.#put(point);
@@ -151,17 +154,20 @@ export class SeriesLedger {
   }
 }
 
-function same(want: Holding, seen: Holding): void {
+function same(want: SeriesWriterState, seen: SeriesWriterState): void {
   assert.equal(mismatch(want, seen), undefined);
 }
 
-function mismatch(want: Holding, seen: Holding): string | undefined {
+function mismatch(want: SeriesWriterState, seen: SeriesWriterState): string | undefined {
   for (const [place, reason] of mismatches(want, seen)) return `${place}: ${reason}`;
   return undefined;
 }
 
 /** Yields the location and a description of each point that differs. */
-function* mismatches(want: Holding, seen: Holding): Generator<readonly [string, string]> {
+function* mismatches(
+  want: SeriesWriterState,
+  seen: SeriesWriterState,
+): Generator<readonly [string, string]> {
   for (const measurement of new Set([...want.keys(), ...seen.keys()])) {
     const wanted = want.get(measurement);
     const found = seen.get(measurement);
@@ -182,7 +188,10 @@ function placeOf({ measurement, series, time }: Place): string {
   return `${measurement},s=${series} at ${time}`;
 }
 
-function rowOf(holding: Holding, { measurement, series, time }: Place): Fields | undefined {
+function rowOf(
+  holding: SeriesWriterState,
+  { measurement, series, time }: Place,
+): Fields | undefined {
   return holding.get(measurement)?.get(series)?.get(time);
 }
 

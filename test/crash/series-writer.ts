@@ -4,7 +4,13 @@
  */
 import assert from "node:assert/strict";
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
-import type { Cell, Fields, Holding, Request, SentPoint } from "./series-ledger.ts";
+import type {
+  Cell,
+  Fields,
+  SeriesWriterState,
+  SeriesWriterRequest,
+  SentPoint,
+} from "./series-ledger.ts";
 import { SeriesLedger } from "./series-ledger.ts";
 
 export const database = "crash";
@@ -67,7 +73,7 @@ export class SeriesWriter {
   }
 
   /** Sends a request and returns its error message, or "" on success. */
-  async #send(url: string, request: Request): Promise<string> {
+  async #send(url: string, request: SeriesWriterRequest): Promise<string> {
     if (request.kind === "lines") {
       const body = request.points.map((point) => this.#lineOf(point)).join("\n");
       const path = `/write?db=${database}&precision=ms`;
@@ -88,7 +94,7 @@ export class SeriesWriter {
     return `${measurement},s=${series},w=${this.#name} ${set.join()} ${time}`;
   }
 
-  #statement(request: Exclude<Request, { readonly kind: "lines" }>): string {
+  #statement(request: Exclude<SeriesWriterRequest, { readonly kind: "lines" }>): string {
     const { kind, measurement } = request;
     if (kind === "drop measurement") return `DROP MEASUREMENT ${measurement}`;
     const own = `FROM ${measurement} WHERE w = '${this.#name}'`;
@@ -104,7 +110,7 @@ export class SeriesWriter {
     return [...Object.keys(shared), `own_${this.#name}`];
   }
 
-  #request(): Request {
+  #request(): SeriesWriterRequest {
     const random = this.#random;
     const names = this.#measurements;
     const measurement = names[random.below(names.length)] ?? "";
@@ -154,9 +160,9 @@ export class SeriesWriter {
 
   /** Reads all of the writer's data and checks it against the ledger. */
   async verify(url: string): Promise<void> {
-    const seen: Holding = new Map();
+    const seen: SeriesWriterState = new Map();
     for (const measurement of this.#measurements) {
-      const tables = await select(url, `SELECT * FROM ${measurement} ${this.#own} GROUP BY *`);
+      const tables = await querySeries(url, `SELECT * FROM ${measurement} ${this.#own} GROUP BY *`);
       if (tables.length > 0) seen.set(measurement, new Map(tables.map(seriesOf)));
     }
     const own = `own_${this.#name}`;
@@ -165,7 +171,7 @@ export class SeriesWriter {
     // The unacknowledged request dropped the measurement.
     if (hadOwn && this.ledger.series(own).may.size === 0) this.#generation++;
     for (const measurement of this.#measurements) {
-      await this.#verifyFigures(url, measurement);
+      await this.#verifyAggregates(url, measurement);
       await this.#verifyIndex(url, measurement);
     }
   }
@@ -175,7 +181,7 @@ export class SeriesWriter {
   }
 
   /** Checks count, min, max and sum, which are read from block summaries without decoding. */
-  async #verifyFigures(url: string, measurement: string): Promise<void> {
+  async #verifyAggregates(url: string, measurement: string): Promise<void> {
     for (const [name, type] of Object.entries(this.#typesOf(measurement))) {
       const values: Cell[] = [];
       for (const rows of this.ledger.holding.get(measurement)?.values() ?? []) {
@@ -184,27 +190,27 @@ export class SeriesWriter {
       const isNumber = type === "integer" || type === "float";
       const figures = isNumber ? ["count", "min", "max", "sum"] : ["count"];
       const calls = figures.map((figure) => `${figure}(${name})`).join();
-      const [table] = await select(url, `SELECT ${calls} FROM ${measurement} ${this.#own}`);
-      const expected = values.length === 0 ? [] : figuresOf(values).slice(0, figures.length);
+      const [table] = await querySeries(url, `SELECT ${calls} FROM ${measurement} ${this.#own}`);
+      const expected = values.length === 0 ? [] : aggregatesOf(values).slice(0, figures.length);
       assert.deepEqual(table?.values[0]?.slice(1) ?? [], expected, `${measurement}.${name}`);
     }
   }
 
   async #verifyIndex(url: string, measurement: string): Promise<void> {
     const { must, may } = this.ledger.series(measurement);
-    const [keys] = await select(url, `SHOW SERIES FROM ${measurement} ${this.#own}`);
+    const [keys] = await querySeries(url, `SHOW SERIES FROM ${measurement} ${this.#own}`);
     const shown = (keys?.values ?? []).map(([key]) => /,s=(\w+)/.exec(String(key))?.[1] ?? "");
     assert.equal(new Set(shown).size, shown.length, "SHOW SERIES tells a series twice");
     for (const series of must) assert.ok(shown.includes(series), `${series} is not in the index`);
     for (const series of shown) assert.ok(may.has(series), `${series} is in the index`);
     const values = `SHOW TAG VALUES FROM ${measurement} WITH KEY = s ${this.#own}`;
-    const [tags] = await select(url, values);
+    const [tags] = await querySeries(url, values);
     const told = (tags?.values ?? []).map(([, value]) => String(value));
     assert.deepEqual(told.toSorted(), shown.toSorted(), values);
   }
 }
 
-function figuresOf(values: readonly Cell[]): readonly number[] {
+function aggregatesOf(values: readonly Cell[]): readonly number[] {
   let min = Infinity;
   let max = -Infinity;
   let sum = 0;
@@ -228,7 +234,7 @@ function seriesOf({ tags, columns, values }: Table): [string, Map<number, Fields
 }
 
 /** Runs a statement and returns its series. Rejects if the response has an error. */
-export async function select(url: string, statement: string): Promise<readonly Table[]> {
+export async function querySeries(url: string, statement: string): Promise<readonly Table[]> {
   const { results } = await ask(url, statement);
   assert.equal(results[0]?.error, undefined, statement);
   return results[0]?.series ?? [];

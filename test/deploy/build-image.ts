@@ -3,9 +3,9 @@ import { cpSync, mkdirSync, symlinkSync } from "node:fs";
 import { join, relative } from "node:path";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { deployFile } from "./stage.ts";
-import type { Stage } from "./stage.ts";
+import type { StagingEnvironment } from "./stage.ts";
 
-export interface Image {
+export interface ContainerImage {
   env: Record<string, string>;
   entrypoint: readonly string[];
   command: readonly string[];
@@ -25,9 +25,12 @@ export interface BuildOptions {
   readonly isQuick: boolean;
 }
 
-export async function buildImage(stage: Stage, options: BuildOptions): Promise<Image> {
+export async function buildImage(
+  stage: StagingEnvironment,
+  options: BuildOptions,
+): Promise<ContainerImage> {
   const lists = { entrypoint: [], command: [], healthCheck: [], ports: [] };
-  const image: Image = { env: {}, stopSignal: "SIGTERM", ...lists };
+  const image: ContainerImage = { env: {}, stopSignal: "SIGTERM", ...lists };
   const hasUsers = !options.isQuick && process.getuid?.() === 0;
   let directory = "/";
   for (const line of deployFile("Containerfile")
@@ -51,7 +54,7 @@ export async function buildImage(stage: Stage, options: BuildOptions): Promise<I
   return image;
 }
 
-function describe(image: Image, word: string, rest: string): void {
+function describe(image: ContainerImage, word: string, rest: string): void {
   const list = (): string[] => JSON.parse(rest.slice(rest.indexOf("["))) as string[];
   if (word === "ENTRYPOINT") image.entrypoint = list();
   else if (word === "CMD") image.command = list();
@@ -78,7 +81,7 @@ function copy(words: string, { stage, context, to }: CopyPlaces): void {
 }
 
 interface CopyPlaces {
-  readonly stage: Stage;
+  readonly stage: StagingEnvironment;
   readonly context: string;
   readonly to: string;
 }

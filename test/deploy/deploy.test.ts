@@ -10,14 +10,14 @@ import { ServerMetrics } from "../../src/server/metrics/server-metrics.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { FakeEvents } from "../support/fake-events.ts";
 import { buildImage } from "./build-image.ts";
-import type { Image } from "./build-image.ts";
+import type { ContainerImage } from "./build-image.ts";
 import { alertRules, dashboardQueries, metricsIn } from "./queries.ts";
-import { rehearseOne } from "./rehearse-compose.ts";
-import { rehearseUnit } from "./rehearse-unit.ts";
-import { Stage } from "./stage.ts";
+import { rehearseSingleNode } from "./rehearse-compose.ts";
+import { rehearseSystemdUnit } from "./rehearse-unit.ts";
+import { StagingEnvironment } from "./stage.ts";
 
-const stage = new Stage();
-let image: Image;
+const stage = new StagingEnvironment();
+let image: ContainerImage;
 
 before(async () => {
   image = await buildImage(stage, { context: projectRoot, isQuick: true });
@@ -25,11 +25,11 @@ before(async () => {
 after(() => stage.close());
 
 test("the systemd unit starts, reloads and stops a server, and does not restart on a bad setting", async () => {
-  await rehearseUnit(stage);
+  await rehearseSystemdUnit(stage);
 });
 
 test("the image runs as configured in compose.yaml and can be restored to a new disk", async () => {
-  await rehearseOne({ stage, image });
+  await rehearseSingleNode({ stage, image });
 });
 
 test("alerts and the dashboard only use metrics that a node exports", async () => {

@@ -4,9 +4,9 @@ import { chownSync, existsSync, mkdirSync, rmSync, statSync, writeFileSync } fro
 import { parse } from "yaml";
 import { must } from "../../src/base/assert.ts";
 import { until } from "../support/until.ts";
-import type { Image } from "./build-image.ts";
+import type { ContainerImage } from "./build-image.ts";
 import { deployFile } from "./stage.ts";
-import type { Stage, Started, StartOptions } from "./stage.ts";
+import type { StagingEnvironment, StartedProcess, StartOptions } from "./stage.ts";
 
 export const password = "rehearsal";
 
@@ -35,9 +35,9 @@ const knownKeys = new Set(
 );
 
 export interface ComposeParts {
-  readonly stage: Stage;
+  readonly stage: StagingEnvironment;
   /** The image "cronosdb". For other images, locally installed programs are used. */
-  readonly image: Image;
+  readonly image: ContainerImage;
   /** Rewrites a mounted file for a local program that is older than the version in its image. */
   readonly adapt?: (text: string) => string;
 }
@@ -45,7 +45,7 @@ export interface ComposeParts {
 export class LocalCompose {
   readonly #file: ComposeFile;
   readonly #parts: ComposeParts;
-  readonly #running = new Map<string, Started>();
+  readonly #running = new Map<string, StartedProcess>();
 
   constructor(name: string, parts: ComposeParts) {
     const text = deployFile(name).replaceAll(/\$\{CRONOS_REQUIREPASS[^}]*\}/g, password);
@@ -129,7 +129,7 @@ export class LocalCompose {
     return must(this.#file.services[name], `There is a service ${name}`);
   }
 
-  #imageOf(name: string): Image | undefined {
+  #imageOf(name: string): ContainerImage | undefined {
     return this.#of(name).image === "cronosdb" ? this.#parts.image : undefined;
   }
 

@@ -4,12 +4,14 @@ import { join } from "node:path";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { dashboardQueries } from "./queries.ts";
 import { deployFile } from "./stage.ts";
-import type { Stage } from "./stage.ts";
+import type { StagingEnvironment } from "./stage.ts";
 
 const deploy = join(projectRoot, "deploy");
 
 /** The checks, keyed by the tool that each needs. `cronosdb` must be installed on the stage. */
-export const ownChecks: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
+export const externalToolChecks: Readonly<
+  Record<string, (stage: StagingEnvironment) => Promise<void>>
+> = {
   async "systemd-analyze"(stage) {
     const unit = stage.path("/cronosdb.service");
     const installed = `ExecStart=${stage.path("/usr/local/bin")}/`;

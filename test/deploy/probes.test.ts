@@ -6,7 +6,7 @@ import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { projectRoot } from "../../tools/source-tree.ts";
-import { Authority, writeFiles } from "../support/certificates.ts";
+import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";
 import { freePort } from "../support/real-server.ts";
 import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";
@@ -44,8 +44,8 @@ for (const processes of ["1", "2"]) {
 
 test("cronosdb health reads the server's port and TLS setting from its ready file", async (t) => {
   const { folder, start } = shardedServers(t);
-  const authority = new Authority();
-  const { cert, key, ca } = writeFiles(t, { ...authority.issue(), ca: authority.cert });
+  const authority = new CertificateAuthority();
+  const { cert, key, ca } = writePemFiles(t, { ...authority.issue(), ca: authority.cert });
   const file = join(folder, "ready.json");
   const tls = ["--tls-only", "--tls-cert", cert, "--tls-key", key, "--tls-ca", ca];
   const server = await start([...tls, "--ready-file", file]);

@@ -19,7 +19,7 @@ async function ask(compose: LocalCompose, port: number, command: RespCommand): P
   return link.ask(command).finally(() => link.close());
 }
 
-export async function rehearseOne(parts: ComposeParts): Promise<void> {
+export async function rehearseSingleNode(parts: ComposeParts): Promise<void> {
   const compose = new LocalCompose("compose.yaml", parts);
   await compose.up();
   const topics = await fetch(`http://${await compose.published(8080)}/api/v1/topics`);

@@ -8,14 +8,14 @@ import { dirname } from "node:path";
 import { must } from "../../src/base/assert.ts";
 import { until } from "../support/until.ts";
 import { deployFile } from "./stage.ts";
-import type { Stage } from "./stage.ts";
+import type { StagingEnvironment } from "./stage.ts";
 
 function setting(name: string): string {
   const found = new RegExp(`^${name}=-?(.*)$`, "m").exec(deployFile("cronosdb.service"));
   return must(found?.[1], `The unit has ${name}`);
 }
 
-export async function rehearseUnit(stage: Stage): Promise<void> {
+export async function rehearseSystemdUnit(stage: StagingEnvironment): Promise<void> {
   const start = stage.rooted(setting("ExecStart")).split(" ");
   const state = `/var/lib/${setting("StateDirectory")}`;
   const backups = setting("ReadWritePaths");

@@ -10,16 +10,16 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { freePort } from "../support/real-server.ts";
-import { endOf } from "../support/server-process.ts";
-import type { ProcessEnd } from "../support/server-process.ts";
+import { waitForExit } from "../support/server-process.ts";
+import type { ProcessExit } from "../support/server-process.ts";
 
 const absolutePath = /(?<=^|[\s"'=])\/(?!dev\/null)[\w./+-]+/g;
 const address = /\b([\w.]+):(\d{4})\b/g;
 const ownHosts: ReadonlySet<string> = new Set(["0.0.0.0", "127.0.0.1"]);
 
-export interface Started {
+export interface StartedProcess {
   readonly child: ChildProcess;
-  readonly end: Promise<ProcessEnd>;
+  readonly end: Promise<ProcessExit>;
 }
 
 export interface StartOptions {
@@ -34,10 +34,10 @@ export function deployFile(name: string): string {
   return readFileSync(join(projectRoot, "deploy", name), "utf8");
 }
 
-export class Stage {
+export class StagingEnvironment {
   readonly root = mkdtempSync(join(tmpdir(), "cronosdb-deploy-"));
   readonly #ports = new Map<string, Promise<number>>();
-  readonly #started: Started[] = [];
+  readonly #started: StartedProcess[] = [];
 
   constructor() {
     chmodSync(this.root, 0o755);
@@ -68,11 +68,11 @@ export class Stage {
     return text.replaceAll(address, () => `127.0.0.1:${ports.shift()}`);
   }
 
-  start([program = "", ...args]: readonly string[], options: StartOptions = {}): Started {
+  start([program = "", ...args]: readonly string[], options: StartOptions = {}): StartedProcess {
     const folders = [this.path("/usr/local/bin"), dirname(process.execPath), process.env["PATH"]];
     const env = { ...options.env, PATH: [...folders, "/usr/sbin"].join(delimiter) };
     const child = spawn(program, args, { ...options, env, stdio: ["ignore", "pipe", "pipe"] });
-    const started = { child, end: endOf(child) };
+    const started = { child, end: waitForExit(child) };
     this.#started.push(started);
     return started;
   }

@@ -8,7 +8,7 @@ import { after, before, test } from "node:test";
 import type { TestContext } from "node:test";
 import { filesUnder, projectRoot } from "../../tools/source-tree.ts";
 import { requirePython, requireServer } from "../support/real-server.ts";
-import { endOf } from "../support/server-process.ts";
+import { waitForExit } from "../support/server-process.ts";
 import { startExampleServer, withPortsOf } from "./example-server.ts";
 import { missingLine, runnableBlocks } from "./runnable-blocks.ts";
 import type { RunnableBlock } from "./runnable-blocks.ts";
@@ -88,7 +88,7 @@ async function expectOutput(
   child.once("exit", (code) => {
     if (code !== 0) setImmediate(() => [child.stdout, child.stderr].map((pipe) => pipe.destroy()));
   });
-  const run = await endOf(child);
+  const run = await waitForExit(child);
   assert.equal(run.code, 0, `${block.code}\n${run.stdout}${run.stderr}`);
   const missing = missingLine(block.output, run.stdout);
   assert.equal(missing, undefined, `${block.code}\nprinted\n${run.stdout}`);

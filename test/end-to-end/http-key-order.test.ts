@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { httpJobs } from "../support/http-jobs.ts";
-import { ofGroup, ordered } from "../support/ordered-group.ts";
+import { serveHttpJobs } from "../support/http-jobs.ts";
+import { groupSelector, orderedLimits } from "../support/ordered-group.ts";
 
 test("over HTTP a group is ordered, a key is postponed, and blocked keys are listed", async (t) => {
-  const { engine, ask } = await httpJobs(t);
+  const { engine, ask } = await serveHttpJobs(t);
   const { events } = engine;
   const publish = (id: string) => {
     return events.publish({ topic: "t", id, payload: "x", meta: { k: id.charAt(0) } });
   };
   await publish("a1");
-  const deliveries = events.subscribe(ofGroup)[Symbol.asyncIterator]();
+  const deliveries = events.subscribe(groupSelector)[Symbol.asyncIterator]();
   const nextPath = async (): Promise<string> => {
     const { deliveryId } = (await deliveries.next()).value as { deliveryId: string };
     return `POST deliveries/${encodeURIComponent(deliveryId)}`;
@@ -18,7 +18,7 @@ test("over HTTP a group is ordered, a key is postponed, and blocked keys are lis
   const first = await nextPath();
   const postpone = () => ask(`${first}/postpone`, { delayMs: 3_600_000, key: true });
   assert.equal((await postpone())[0], 400);
-  await ask("PUT topics/t/groups/g/limits", ordered);
+  await ask("PUT topics/t/groups/g/limits", orderedLimits);
   assert.equal((await postpone())[0], 200);
   await events.cancel({ topic: "t", ids: ["a1"] });
   await publish("a2");

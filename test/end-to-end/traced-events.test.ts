@@ -4,8 +4,13 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { SpanKind } from "@opentelemetry/api";
 import { EngineFixture } from "../support/engine-fixture.ts";
-import { caller, failureOf, RecordedSpans, traceparentOf } from "../support/recorded-spans.ts";
-import { wholeServer } from "../support/whole-server.ts";
+import {
+  exampleTraceContext,
+  spanErrorType,
+  RecordedSpans,
+  traceparentOf,
+} from "../support/recorded-spans.ts";
+import { startInProcessServer } from "../support/whole-server.ts";
 import { connect, CronosError, open } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";
 import { META_BYTES_MAX } from "../../src/models/events/messages/event-error.ts";
@@ -16,7 +21,7 @@ const event = { topic, id: "secret-id", payload: "secret", meta: { user: "secret
 /** The server is started first, and so does not trace. */
 const databases: Record<string, (t: TestContext) => Promise<Database>> = {
   embedded: () => open(":memory:", { clock: "real" }),
-  remote: async (t) => connect((await wholeServer(t)).grpc),
+  remote: async (t) => connect((await startInProcessServer(t)).grpc),
 };
 
 async function metaOf(db: Database, id: string): Promise<Readonly<Record<string, string>>> {
@@ -39,7 +44,7 @@ for (const [kind, start] of Object.entries(databases)) {
     await db.close();
     const send = await spans.ended("send orders");
     const handled = spans.children(send).filter((span) => span.kind === SpanKind.CONSUMER);
-    assert.deepEqual(handled.map(failureOf), ["RangeError", undefined]);
+    assert.deepEqual(handled.map(spanErrorType), ["RangeError", undefined]);
     assert.equal(spans.tree(second), "process orders(charge)");
     assert.equal(second.links[0]?.context.spanId, send.spanContext().spanId);
     assert.equal(second.attributes["messaging.consumer.group.name"], "workers");
@@ -54,7 +59,7 @@ for (const [kind, start] of Object.entries(databases)) {
     await db.events.publish({ ...event, id: "before" });
     const spans = new RecordedSpans(t);
     const full = { note: "x".repeat(META_BYTES_MAX - 60) };
-    const own = { traceparent: caller.traceparent };
+    const own = { traceparent: exampleTraceContext.traceparent };
     const receipt = await db.events.publishBatch([
       { ...event, id: "first" },
       { ...event, id: "wrong", payload: "" },
@@ -103,7 +108,7 @@ const publish = "cronos_db.EventService/Publish";
 
 test("a tracing server continues the remote client's trace, including errors", async (t) => {
   const spans = new RecordedSpans(t);
-  const server = await wholeServer(t);
+  const server = await startInProcessServer(t);
   await using db = await connect(server.grpc);
   await db.events.publish(event);
   const send = await spans.ended("send orders");
@@ -113,5 +118,5 @@ test("a tracing server continues the remote client's trace, including errors", a
   const failed = spans.all.filter(({ name }) => name === publish || name === "send orders");
   // Background work may have hit the failure first.
   const expected = /^INTERNAL IO IO$|^UNAVAILABLE READ_ONLY READ_ONLY$/;
-  assert.match(failed.slice(3).map(failureOf).join(" "), expected);
+  assert.match(failed.slice(3).map(spanErrorType).join(" "), expected);
 });

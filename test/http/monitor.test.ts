@@ -8,12 +8,12 @@ import { createServer } from "../../src/protocols/http/http-server.ts";
 import type { RouteMethod } from "../../src/protocols/http/route.ts";
 import { routes } from "../../src/protocols/http/routes.ts";
 import { T0 } from "../support/engine-fixture.ts";
-import { oneOfEach } from "../support/events-in-states.ts";
-import { loneCommands } from "../support/lone-commands.ts";
+import { createEventInEachState } from "../support/events-in-states.ts";
+import { createCommandRunner } from "../support/lone-commands.ts";
 import { OpenApiValidator } from "../support/openapi-validator.ts";
 
 async function serve(t: TestContext) {
-  const { db } = await oneOfEach(t);
+  const { db } = await createEventInEachState(t);
   const { engine } = db;
   const server = createServer({
     host: "127.0.0.1",
@@ -26,7 +26,7 @@ async function serve(t: TestContext) {
       stats: engine,
       clock: db.clock,
       monitors: engine.monitors,
-      commands: async () => loneCommands(engine),
+      commands: async () => createCommandRunner(engine),
       notReady: () => undefined,
       metrics: async () => ({ contentType: "text/plain", text: "" }),
     },

@@ -12,7 +12,7 @@ import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { respDatabase } from "../support/resp-database.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerProcess } from "../support/server-process.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 import { RandomHistory } from "./random-history.ts";
 
 const workers = 6;
@@ -44,7 +44,7 @@ function connect(port: number): Redis {
 
 for (const seed of seeds(3, 100)) {
   test(`random concurrent transactions are serializable, seed ${seed}`, async () => {
-    await replayable(seed, async () => {
+    await reportSeedOnFailure(seed, async () => {
       const history = new RandomHistory({ mayEnd: false });
       const database = await respDatabase();
       try {
@@ -63,7 +63,7 @@ for (const seed of seeds(1, 20)) {
   test(`a history stays serializable across kills, seed ${seed}`, async (context) => {
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-history-"));
     try {
-      const history = await replayable(seed, () => killedHistory(directory, seed));
+      const history = await reportSeedOnFailure(seed, () => killedHistory(directory, seed));
       context.diagnostic(`${history.committed} committed`);
     } finally {
       await rm(directory, { recursive: true });

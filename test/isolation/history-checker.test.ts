@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findAnomaly } from "./history-checker.ts";
-import type { Step } from "./history-checker.ts";
+import type { TransactionStep } from "./history-checker.ts";
 
-const append = (key: string, value: string): Step => ({ kind: "append", key, value });
-const read = (key: string, ...list: string[]): Step => ({ kind: "read", key, list });
+const append = (key: string, value: string): TransactionStep => ({ kind: "append", key, value });
+const read = (key: string, ...list: string[]): TransactionStep => ({ kind: "read", key, list });
 
 test("findAnomaly() accepts a serial history", () => {
   const history = [

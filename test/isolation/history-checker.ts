@@ -16,13 +16,13 @@
 import { must } from "../../src/base/assert.ts";
 
 /** One operation of a transaction. */
-export type Step =
+export type TransactionStep =
   | { readonly kind: "append"; readonly key: string; readonly value: string }
   | { readonly kind: "read"; readonly key: string; readonly list: readonly string[] };
 
 export interface CommittedTransaction {
   readonly name: string;
-  readonly steps: readonly Step[];
+  readonly steps: readonly TransactionStep[];
   /** The logical start and end times. If they are omitted, real-time order is not checked. */
   readonly began?: number;
   readonly ended?: number;
@@ -58,7 +58,7 @@ export function findAnomaly(
   addRealTimeEdges(history, add);
   return cycleIn(history, edges);
 
-  function addReadEdges(reader: number, step: Step & { readonly kind: "read" }): void {
+  function addReadEdges(reader: number, step: TransactionStep & { readonly kind: "read" }): void {
     const own = new Set(
       history[reader]?.steps.flatMap((each) => (each.kind === "append" ? [each.value] : [])),
     );

@@ -6,9 +6,9 @@
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { isExcusable, isReplyError } from "../support/redis-errors.ts";
+import { isTransientReplyError, isReplyError } from "../support/redis-errors.ts";
 import { findAnomaly } from "./history-checker.ts";
-import type { CommittedTransaction, Step } from "./history-checker.ts";
+import type { CommittedTransaction, TransactionStep } from "./history-checker.ts";
 import { registersAsLists } from "./register-history.ts";
 import type { RegisterStep, RegisterTransaction } from "./register-history.ts";
 
@@ -29,10 +29,10 @@ export interface HistoryOptions {
 }
 
 /** A connection throws this error if the transaction ended and is known to have had no effect. */
-export class NotDone extends Error {}
+export class NotExecutedError extends Error {}
 
 /** An operation of a transaction; `value` is undefined for a read. */
-interface Wish {
+interface PlannedOperation {
   readonly key: string;
   readonly value: string | undefined;
 }
@@ -40,7 +40,7 @@ interface Wish {
 interface Attempt {
   readonly name: string;
   readonly began: number;
-  readonly lists: Step[];
+  readonly lists: TransactionStep[];
   readonly registers: RegisterStep[];
 }
 
@@ -75,11 +75,14 @@ export class RandomHistory {
       const isMulti = random.below(2) === 0;
       // If the reply is lost, a register's previous value is unknown, so use only lists.
       const listsOnly = isMulti && this.#mayEnd;
-      const wishes = Array.from({ length: 1 + random.below(stepsMax) }, (_, k): Wish => {
-        const value = random.below(2) === 0 ? undefined : `${attempt.name}.${k}`;
-        const keys = listsOnly || random.below(2) === 0 ? this.#lists : registers;
-        return { key: keys[random.below(keys.length)] ?? "", value };
-      });
+      const wishes = Array.from(
+        { length: 1 + random.below(stepsMax) },
+        (_, k): PlannedOperation => {
+          const value = random.below(2) === 0 ? undefined : `${attempt.name}.${k}`;
+          const keys = listsOnly || random.below(2) === 0 ? this.#lists : registers;
+          return { key: keys[random.below(keys.length)] ?? "", value };
+        },
+      );
       try {
         const atOnce = wishes.length === 1 && random.below(4) > 0 ? alone : multi;
         const run = isMulti ? atOnce(redis, wishes) : interactive(redis, wishes, random);
@@ -88,7 +91,7 @@ export class RandomHistory {
         write(attempt, wishes, replies);
         this.#committed.push({ ...attempt, ended: this.#moment++ });
       } catch (error) {
-        if (!(error instanceof Unanswered)) {
+        if (!(error instanceof ReplyLostError)) {
           if (isRefusal(error)) throw error;
           return;
         }
@@ -101,7 +104,10 @@ export class RandomHistory {
 
   /** Reads all keys in a final transaction, after all others have finished. */
   async readAll(redis: Connection): Promise<void> {
-    const wishes = [...this.#lists, ...registers].map((key): Wish => ({ key, value: undefined }));
+    const wishes = [...this.#lists, ...registers].map((key): PlannedOperation => ({
+      key,
+      value: undefined,
+    }));
     const attempt: Attempt = { name: "last", began: this.#moment++, lists: [], registers: [] };
     const replies = await multi(redis, wishes);
     assert.ok(replies !== undefined);
@@ -141,11 +147,11 @@ export class RandomHistory {
 
 /** Reports whether the error is an error reply that a cluster failure does not explain. */
 function isRefusal(error: unknown): error is Error {
-  return isReplyError(error) && !isExcusable(error);
+  return isReplyError(error) && !isTransientReplyError(error);
 }
 
 /** The connection ended after COMMIT or EXEC was sent. */
-class Unanswered extends Error {
+class ReplyLostError extends Error {
   readonly replies: readonly unknown[];
 
   constructor(replies: readonly unknown[]) {
@@ -172,13 +178,17 @@ function seenBy(attempt: Attempt): readonly string[] {
   return [...inLists, ...inRegisters.filter((value) => value !== undefined)];
 }
 
-function requestOf({ key, value }: Wish): readonly [string, ...string[]] {
+function requestOf({ key, value }: PlannedOperation): readonly [string, ...string[]] {
   if (value === undefined) return ["GET", key];
   return key.startsWith("list:") ? ["APPEND", key, `${value},`] : ["SET", key, value, "GET"];
 }
 
 /** Records a transaction's steps. If the replies were lost, only its writes are recorded. */
-function write(attempt: Attempt, wishes: readonly Wish[], replies: readonly unknown[]): void {
+function write(
+  attempt: Attempt,
+  wishes: readonly PlannedOperation[],
+  replies: readonly unknown[],
+): void {
   for (const [at, { key, value }] of wishes.entries()) {
     const reply = replies[at];
     const isKnown = at < replies.length;
@@ -201,7 +211,7 @@ function split(text: string | undefined): readonly string[] {
 /** Runs a BEGIN transaction and returns its replies, or undefined if it did not commit. */
 async function interactive(
   redis: Connection,
-  wishes: readonly Wish[],
+  wishes: readonly PlannedOperation[],
   random: SeededRandom,
 ): Promise<readonly unknown[] | undefined> {
   await redis.call("BEGIN");
@@ -217,8 +227,8 @@ async function interactive(
   try {
     await redis.call("COMMIT");
   } catch (error) {
-    if (error instanceof NotDone) return undefined;
-    if (!isRefusal(error)) throw new Unanswered(replies);
+    if (error instanceof NotExecutedError) return undefined;
+    if (!isRefusal(error)) throw new ReplyLostError(replies);
     assert.match(error.message, /^NOT_COMMITTED /);
     return undefined;
   }
@@ -227,7 +237,7 @@ async function interactive(
 
 async function multi(
   redis: Connection,
-  wishes: readonly Wish[],
+  wishes: readonly PlannedOperation[],
 ): Promise<readonly unknown[] | undefined> {
   const requests = [["MULTI"], ...wishes.map((wish) => requestOf(wish)), ["EXEC"]];
   const sent = requests.map(([name = "", ...args]) => redis.call(name, ...args));
@@ -240,12 +250,12 @@ async function multi(
 /** Runs a single command outside a transaction. */
 function alone(
   redis: Connection,
-  [wish]: readonly Wish[],
+  [wish]: readonly PlannedOperation[],
 ): Promise<readonly unknown[] | undefined> {
   return redis.call(...requestOf(must(wish))).then((reply) => [reply], failed);
 }
 
 function failed(reason: unknown): undefined {
-  if (reason instanceof NotDone) return undefined;
-  throw isRefusal(reason) ? reason : new Unanswered([]);
+  if (reason instanceof NotExecutedError) return undefined;
+  throw isRefusal(reason) ? reason : new ReplyLostError([]);
 }

@@ -4,7 +4,7 @@
  * Every value is written once, and a write returns the previous value. The values of a register
  * therefore form a chain, and reading a value is equivalent to reading the chain up to it.
  */
-import type { CommittedTransaction, Step } from "./history-checker.ts";
+import type { CommittedTransaction, TransactionStep } from "./history-checker.ts";
 
 /** A read or write of a register. An undefined value means that the register was empty. */
 export type RegisterStep =
@@ -41,10 +41,10 @@ export function registersAsLists(
     for (let at = value; at !== undefined; at = before.get(at)) list.push(at);
     return list.toReversed();
   };
-  const asList = (step: RegisterStep): readonly Step[] => {
+  const asList = (step: RegisterStep): readonly TransactionStep[] => {
     const { key, value } = step;
     if (step.kind === "get") return [{ kind: "read", key, list: listUpTo(value) }];
-    const read: Step = { kind: "read", key, list: listUpTo(step.before) };
+    const read: TransactionStep = { kind: "read", key, list: listUpTo(step.before) };
     return [read, { kind: "append", key, value: step.value }];
   };
   return history.map(({ steps, ...rest }) => ({ ...rest, steps: steps.flatMap(asList) }));

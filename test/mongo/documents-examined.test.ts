@@ -8,7 +8,7 @@ import { withMongod } from "../support/mongod.ts";
 import { RandomQueries } from "../support/random-queries.ts";
 import type { RandomQuery } from "../support/random-queries.ts";
 import { requireServer } from "../support/real-server.ts";
-import { replayable, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, seeds } from "../support/torture.ts";
 
 async function costOf(
   collection: Collection,
@@ -52,7 +52,7 @@ test("a query examines at most 3 times as many documents as in mongod", async (t
   await withMongod(program, async ({ client: theirs }) => {
     for (const seed of seeds(5, 200)) {
       const of = (client: typeof ours): Collection => client.db("random").collection(`c${seed}`);
-      await replayable(seed, () => compare(seed, of(ours), of(theirs)));
+      await reportSeedOnFailure(seed, () => compare(seed, of(ours), of(theirs)));
     }
   });
 });

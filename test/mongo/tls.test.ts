@@ -3,12 +3,15 @@ import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { MongoClient } from "mongodb";
-import { Authority, writeFiles } from "../support/certificates.ts";
+import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";
 import { ServerProcess } from "../support/server-process.ts";
 
 test("a client keeps using the host name it connected with, and plain text is refused", async (t) => {
-  const authority = new Authority();
-  const files = writeFiles(t, { ...authority.issue({ hosts: ["localhost"] }), ca: authority.cert });
+  const authority = new CertificateAuthority();
+  const files = writePemFiles(t, {
+    ...authority.issue({ hosts: ["localhost"] }),
+    ca: authority.cert,
+  });
   const tls = ["--tls-cert", files.cert, "--tls-key", files.key];
   const directory = join(dirname(files.cert), "data");
   const server = await ServerProcess.start(directory, ["--mongo-addr", "127.0.0.1:0", ...tls]);

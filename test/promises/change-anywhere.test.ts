@@ -1,11 +1,18 @@
 /** Events can be cancelled and rescheduled at every stage of their delivery. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ids, oneOfEach, openTopic, states, topic } from "../support/events-in-states.ts";
+import {
+  eventIds,
+  createEventInEachState,
+  openTopic,
+  expectedStates,
+  topic,
+} from "../support/events-in-states.ts";
 
 test("eventState() returns the state of an event", async (t) => {
-  const { db } = await oneOfEach(t);
-  for (const id of ids) assert.equal(await db.events.eventState(topic, id), states[id], id);
+  const { db } = await createEventInEachState(t);
+  for (const id of eventIds)
+    assert.equal(await db.events.eventState(topic, id), expectedStates[id], id);
 });
 
 test("an event without a group is ready when it is due, and can be cancelled", async (t) => {
@@ -18,12 +25,12 @@ test("an event without a group is ready when it is due, and can be cancelled", a
 });
 
 for (const selector of [
-  { topic, ids },
+  { topic, ids: eventIds },
   { topic, prefix: "" },
 ]) {
   const name = "ids" in selector ? "ids" : "prefix";
   test(`cancelEvents() by ${name} removes events in any state`, async (t) => {
-    const { db, running, publish, next } = await oneOfEach(t);
+    const { db, running, publish, next } = await createEventInEachState(t);
     const cancelled = await db.events.cancelEvents(selector);
     const { changed, pending, ready, retrying } = cancelled;
     assert.deepEqual([changed, pending, ready, retrying, cancelled.running], [4, 1, 1, 1, 1]);
@@ -41,9 +48,9 @@ for (const selector of [
 }
 
 test("rescheduleEvents() moves events in any state and resets their attempt to 1", async (t) => {
-  const { db, running, next } = await oneOfEach(t);
+  const { db, running, next } = await createEventInEachState(t);
   const at = db.clock.now() + 10_000;
-  const moved = await db.events.rescheduleEvents({ topic, ids }, at);
+  const moved = await db.events.rescheduleEvents({ topic, ids: eventIds }, at);
   assert.equal(moved.changed, 4);
   assert.equal(running.signal.aborted, true);
   const page = await db.events.listPending({ topic });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import fc from "fast-check";
 import { EngineFixture } from "../support/engine-fixture.ts";
-import type { Inbox, Received } from "../support/engine-fixture.ts";
+import type { Inbox, ReceivedEvent } from "../support/engine-fixture.ts";
 import { rounds } from "../support/torture.ts";
 
 const ackTimeoutMs = 10_000;
@@ -74,7 +74,7 @@ class Course {
   readonly events = new Map<string, Known>();
   #inbox: Inbox | undefined;
   #silence = new Silence();
-  #out: Received[] = [];
+  #out: ReceivedEvent[] = [];
   #next = 0;
 
   constructor(db: EngineFixture) {
@@ -172,7 +172,7 @@ class Course {
       this.#takenUp(event);
       this.#out.push(received);
     }
-    const isOut = ({ id }: Received) => this.events.get(id)?.state === "out";
+    const isOut = ({ id }: ReceivedEvent) => this.events.get(id)?.state === "out";
     this.#out = this.#out.filter(isOut);
   }
 

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { open } from "../../src/index.ts";
-import { quiet } from "../support/engine-fixture.ts";
+import { waitForIdle } from "../support/engine-fixture.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
-import { oddThrows } from "../support/odd-throws.ts";
+import { unusualThrownValues } from "../support/odd-throws.ts";
 import { untilEqual } from "../support/until.ts";
 
 async function embedded(t: TestContext) {
@@ -22,11 +22,16 @@ for (const opened of [embedded, remote]) {
   test(`any value thrown by a handler or onFailure results in a dead letter: ${opened.name}`, async (t) => {
     const { events } = await opened(t);
     await events.configureTopic("t", { partitions: 1, maxAttempts: 1 });
-    const all = oddThrows.map((_, n) => ({ topic: "t", id: String(n), at: 1, payload: "x" }));
+    const all = unusualThrownValues.map((_, n) => ({
+      topic: "t",
+      id: String(n),
+      at: 1,
+      payload: "x",
+    }));
     await events.publishBatch(all);
     const onFailure = ({ error }: { error: unknown }): Promise<void> => Promise.reject(error);
     const worker = events.work({ topic: "t", onFailure }, ({ id }) => {
-      throw oddThrows[Number(id)]?.[0];
+      throw unusualThrownValues[Number(id)]?.[0];
     });
     const errors = async (): Promise<string[]> => {
       const { items } = await events.listDeadLetters({ topic: "t" });
@@ -34,7 +39,7 @@ for (const opened of [embedded, remote]) {
     };
     await untilEqual(
       errors,
-      oddThrows.map(([, text]) => text),
+      unusualThrownValues.map(([, text]) => text),
     );
     await worker.close();
   });
@@ -70,7 +75,7 @@ test("a worker that is closed at any moment costs no event an attempt", async (t
   };
   for (let turns = 0; turns < 20; turns++) {
     const worker = work();
-    await quiet(turns);
+    await waitForIdle(turns);
     await worker.close();
   }
   const last = work();

@@ -8,19 +8,19 @@ import type { Operation } from "../../src/engine/operations/operation.ts";
 import { isWritingQuery } from "../../src/engine/operations/series-operations.ts";
 import { operations } from "../../src/engine/operations/table.ts";
 import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
-import { encoded } from "../support/documents-fixture.ts";
-import { fill } from "./contents.ts";
+import { encodeObject } from "../support/documents-fixture.ts";
+import { createTestData } from "./contents.ts";
 import { documentOperations } from "./document-operations.ts";
 import { eventOperations } from "./event-operations.ts";
 import { keyOperations } from "./key-operations.ts";
 import { mongoOperations } from "./mongo-operations.ts";
-import { inTransaction } from "./operation.ts";
-import type { Place } from "./places.ts";
+import { transactRequest } from "./operation.ts";
+import type { AccessScope } from "./places.ts";
 import { requestsOf } from "./requests.ts";
-import type { Request } from "./requests.ts";
-import { RightsServer } from "./rights-server.ts";
+import type { ProtocolRequest } from "./requests.ts";
+import { PermissionsServer } from "./rights-server.ts";
 import { seriesOperations } from "./series-operations.ts";
-import { rowOf } from "./table-rows.ts";
+import { operationForRequest } from "./table-rows.ts";
 import { password, users } from "./users.ts";
 import type { TestUser } from "./users.ts";
 
@@ -28,17 +28,17 @@ const [administrator = assert.fail()] = users;
 const offered = [keyOperations, documentOperations, mongoOperations, eventOperations]
   .flatMap((table) => table.flatMap(requestsOf))
   .flatMap((request) => {
-    const row = rowOf(request);
+    const row = operationForRequest(request);
     return row === undefined ? [] : [{ request, row }];
   });
 
-let server: RightsServer;
-let place: Place;
+let server: PermissionsServer;
+let place: AccessScope;
 let userCount = 0;
 
 before(async () => {
-  server = await RightsServer.start();
-  place = (await fill(server)).at(-1) ?? assert.fail();
+  server = await PermissionsServer.start();
+  place = (await createTestData(server)).at(-1) ?? assert.fail();
 });
 after(() => server.stop());
 
@@ -53,7 +53,7 @@ async function userWith(rules: string): Promise<TestUser> {
 }
 
 /** Sends the requests as `user` and returns those whose outcome differs from `wanted`. */
-async function otherThan(wanted: string, user: TestUser, requests: readonly Request[]) {
+async function otherThan(wanted: string, user: TestUser, requests: readonly ProtocolRequest[]) {
   const others: string[] = [];
   for (const request of requests) {
     const { outcome, request: sent } = await server.ask(request, user, place);
@@ -63,8 +63,8 @@ async function otherThan(wanted: string, user: TestUser, requests: readonly Requ
 }
 
 /** Builds a request with the same pipeline for every protocol. */
-function aggregations(...pipeline: readonly object[]): readonly Request[] {
-  const values = ["{bucket}", encoded({ pipeline })];
+function aggregations(...pipeline: readonly object[]): readonly ProtocolRequest[] {
+  const values = ["{bucket}", encodeObject({ pipeline })];
   const command = ["BUCKET.AGGREGATE", "{bucket}", JSON.stringify(pipeline)];
   return requestsOf({
     resp: [command.join(" ")],
@@ -74,7 +74,7 @@ function aggregations(...pipeline: readonly object[]): readonly Request[] {
     ],
     grpc: [
       ["DataService.AggregateDocuments", { arguments: values.map(encodeData) }],
-      inTransaction("bucket.aggregate", ...values),
+      transactRequest("bucket.aggregate", ...values),
     ],
     mongo: [{ aggregate: "{bucket}", pipeline, cursor: {} }],
   });
@@ -168,7 +168,7 @@ test("limits reject every operation except those that release a resource", async
 });
 
 /** Sends the request while writes are paused, and reports whether it was blocked. */
-async function isHeld(request: Request): Promise<boolean> {
+async function isHeld(request: ProtocolRequest): Promise<boolean> {
   await manage("CLIENT PAUSE 600000 WRITE");
   let isAnswered = false;
   const answered = server.ask(request, administrator, place).then(() => (isAnswered = true));
@@ -180,7 +180,7 @@ async function isHeld(request: Request): Promise<boolean> {
   return isWaiting;
 }
 
-async function wronglyHeld(cases: readonly (readonly [Request, writes: boolean])[]) {
+async function wronglyHeld(cases: readonly (readonly [ProtocolRequest, writes: boolean])[]) {
   const faults: string[] = [];
   for (const [request, writes] of cases) {
     if ((await isHeld(request)) !== writes) faults.push(`${writes}: ${JSON.stringify(request)}`);

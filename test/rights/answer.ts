@@ -1,12 +1,12 @@
 /** A protocol-independent form of a response, classified by its authorization outcome. */
 
-export interface Answer {
+export interface AccessResult {
   /** "malformed" means that the request was invalid, so no authorization decision was made. */
   readonly outcome: "allowed" | "refused" | "unknown user" | "malformed";
   readonly text: string;
 }
 
-export interface Asked extends Answer {
+export interface AccessAttempt extends AccessResult {
   /** The text of the request, for failure messages. */
   readonly request: string;
 }

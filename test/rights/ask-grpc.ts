@@ -5,7 +5,7 @@ import { Client, Metadata, credentials, status } from "@grpc/grpc-js";
 import type { ClientReadableStream, ServiceError } from "@grpc/grpc-js";
 import { serviceByFullName } from "../../src/protocols/grpc/messages/proto-file.ts";
 import type { RpcMethod } from "../../src/protocols/grpc/messages/proto-file.ts";
-import type { Answer, Asked } from "./answer.ts";
+import type { AccessResult, AccessAttempt } from "./answer.ts";
 
 export interface GrpcRequest {
   /** The rpc, such as "EventService.Publish". Third-party services include their package. */
@@ -23,14 +23,14 @@ const standing: ReadonlySet<string> = new Set([
 /** This rpc only responds when another client changes a value. */
 const waiting = "DataService.WatchMap";
 
-export class GrpcAsker {
+export class GrpcRequester {
   readonly #client: Client;
 
   constructor(address: string) {
     this.#client = new Client(address, credentials.createInsecure());
   }
 
-  async ask({ name, message, metadata }: GrpcRequest): Promise<Asked> {
+  async ask({ name, message, metadata }: GrpcRequest): Promise<AccessAttempt> {
     const sent = new Metadata();
     for (const [key, value] of Object.entries(metadata)) sent.set(key, value);
     const method = methodOf(name);
@@ -45,7 +45,12 @@ export class GrpcAsker {
     this.#client.close();
   }
 
-  #call(method: RpcMethod, message: object, sent: Metadata, isWaiting = false): Promise<Answer> {
+  #call(
+    method: RpcMethod,
+    message: object,
+    sent: Metadata,
+    isWaiting = false,
+  ): Promise<AccessResult> {
     const { path, requestSerialize: encode, responseDeserialize: decode } = method;
     return new Promise((resolve) => {
       const answered = (error: ServiceError | null, answer?: object): void => {
@@ -63,7 +68,7 @@ export class GrpcAsker {
     method: RpcMethod,
     message: object,
     { sent, isStanding }: { readonly sent: Metadata; readonly isStanding: boolean },
-  ): Promise<Answer> {
+  ): Promise<AccessResult> {
     // A transaction step must follow a "begin", whose response is skipped.
     const isStep = "operation" in message && message.operation !== "begin";
     const before = isStep ? [{ operation: "begin" }] : [];
@@ -106,18 +111,18 @@ function methodOf(name: string): RpcMethod {
 }
 
 /** Classifies a response with status OK, which can still contain an error code. */
-function answerOf(answer: object): Answer {
+function answerOf(answer: object): AccessResult {
   const text = shown(answer);
   const [, code = ""] = /"(?:error_)?code":(?:\{"text":)?"([A-Z_]+)"/.exec(text) ?? [];
   return { outcome: outcomes[code] ?? "allowed", text };
 }
 
-function failed({ code, details }: ServiceError): Answer {
+function failed({ code, details }: ServiceError): AccessResult {
   const name = status[code];
   return { outcome: outcomes[name] ?? "allowed", text: `${name} ${details}` };
 }
 
-const outcomes: Readonly<Record<string, Answer["outcome"]>> = {
+const outcomes: Readonly<Record<string, AccessResult["outcome"]>> = {
   UNAUTHENTICATED: "unknown user",
   PERMISSION_DENIED: "refused",
   INVALID_ARGUMENT: "malformed",

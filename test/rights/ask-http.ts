@@ -2,7 +2,7 @@
 import { Agent, request } from "node:http";
 import type { IncomingMessage } from "node:http";
 import { text } from "node:stream/consumers";
-import type { Answer, Asked } from "./answer.ts";
+import type { AccessResult, AccessAttempt } from "./answer.ts";
 import { onOneLine } from "./answer.ts";
 import type { Credentials } from "./users.ts";
 import { password } from "./users.ts";
@@ -29,7 +29,7 @@ export function authorization(
   return { authorization: `Basic ${encoded}` };
 }
 
-export class HttpAsker {
+export class HttpRequester {
   readonly #origin: string;
   readonly #agent = new Agent({ keepAlive: true });
 
@@ -37,7 +37,7 @@ export class HttpAsker {
     this.#origin = origin;
   }
 
-  async ask({ credentials, apiKeys, line, body }: HttpRequest): Promise<Asked> {
+  async ask({ credentials, apiKeys, line, body }: HttpRequest): Promise<AccessAttempt> {
     const isJson = typeof body === "object" && !(body instanceof Uint8Array);
     const headers = {
       ...authorization(credentials, apiKeys),
@@ -73,7 +73,7 @@ export class HttpAsker {
   }
 }
 
-function outcomeOf(status: number): Answer["outcome"] {
+function outcomeOf(status: number): AccessResult["outcome"] {
   if (status === 401) return "unknown user";
   if (status === 403) return "refused";
   return status === 400 || status === 405 ? "malformed" : "allowed";

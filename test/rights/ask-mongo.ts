@@ -1,7 +1,7 @@
 /** Sends permission test requests over the MongoDB protocol, using the official driver. */
 import { MongoClient, MongoServerError } from "mongodb";
 import { onOneLine } from "./answer.ts";
-import type { Answer, Asked } from "./answer.ts";
+import type { AccessResult, AccessAttempt } from "./answer.ts";
 import { password } from "./users.ts";
 import type { Credentials } from "./users.ts";
 
@@ -16,7 +16,7 @@ const UNAUTHORIZED = 13;
 const AUTHENTICATION_FAILED = 18;
 const malformed: ReadonlySet<unknown> = new Set([9, 59, 40414, 40415]);
 
-export class MongoAsker {
+export class MongoRequester {
   readonly #address: string;
   /** The cached clients, by user name. */
   readonly #clients = new Map<string, Promise<MongoClient>>();
@@ -26,7 +26,7 @@ export class MongoAsker {
     this.#address = address;
   }
 
-  async ask({ credentials, database, command }: MongoRequest): Promise<Asked> {
+  async ask({ credentials, database, command }: MongoRequest): Promise<AccessAttempt> {
     const client = await this.#clientFor(credentials);
     const request = JSON.stringify(command);
     // A client that has logged out cannot be reused.
@@ -67,7 +67,7 @@ export class MongoAsker {
   }
 }
 
-function outcomeOf({ code, message }: MongoServerError): Answer["outcome"] {
+function outcomeOf({ code, message }: MongoServerError): AccessResult["outcome"] {
   if (code === AUTHENTICATION_FAILED || /requires authentication/.test(message)) {
     return "unknown user";
   }

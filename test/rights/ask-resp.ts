@@ -2,10 +2,10 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import type { Socket } from "node:net";
-import { request } from "../support/resp-connection.ts";
+import { encodeRespRequest } from "../support/resp-connection.ts";
 import { splitReplies } from "../support/resp-reader.ts";
 import { onOneLine } from "./answer.ts";
-import type { Answer, Asked } from "./answer.ts";
+import type { AccessResult, AccessAttempt } from "./answer.ts";
 import type { Credentials } from "./users.ts";
 import { password } from "./users.ts";
 
@@ -18,22 +18,22 @@ export interface RespRequest {
 }
 
 /** A user's connection in a namespace. */
-interface Line {
+interface UserConnection {
   readonly socket: Socket;
   /** Whether the user was denied the namespace. All requests then count as refused. */
   readonly isKeptOut: boolean;
 }
 
-export class RespAsker {
+export class RespRequester {
   readonly #port: number;
   /** Unused connections, by user and namespace. */
-  readonly #idle = new Map<string, Line[]>();
+  readonly #idle = new Map<string, UserConnection[]>();
 
   constructor(port: number) {
     this.#port = port;
   }
 
-  async ask({ credentials, namespace, words, isPlain }: RespRequest): Promise<Asked> {
+  async ask({ credentials, namespace, words, isPlain }: RespRequest): Promise<AccessAttempt> {
     const name = credentials.kind === "password" ? credentials.name : credentials.kind;
     const idle = this.#idle.get(`${name} ${namespace}`) ?? [];
     this.#idle.set(`${name} ${namespace}`, idle);
@@ -52,7 +52,7 @@ export class RespAsker {
     this.#idle.clear();
   }
 
-  async #open(credentials: Credentials, namespace: string): Promise<Line> {
+  async #open(credentials: Credentials, namespace: string): Promise<UserConnection> {
     const socket = connect({ port: this.#port, host: "127.0.0.1", noDelay: true });
     socket.setEncoding("latin1");
     await once(socket, "connect");
@@ -83,7 +83,7 @@ function converse(
       if (replies.length >= commands.length) end();
     };
     socket.on("data", take).on("close", end);
-    socket.write(commands.map((each) => request(each)).join(""));
+    socket.write(commands.map((each) => encodeRespRequest(each)).join(""));
   });
 }
 
@@ -96,7 +96,7 @@ function wholeReplies(received: string): readonly string[] | undefined {
   }
 }
 
-function outcomeOf(reply: string): Answer["outcome"] {
+function outcomeOf(reply: string): AccessResult["outcome"] {
   if (/^-(?:NOAUTH|EXECABORT .*Authentication required)/.test(reply)) return "unknown user";
   if (/^-(?:NOPERM|EXECABORT .*no permissions)/.test(reply)) return "refused";
   const isMalformed = /^-.*(?:wrong number|syntax error|unknown (?:sub)?command|Invalid)/i;

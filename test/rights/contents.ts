@@ -1,12 +1,12 @@
 /** Fills the test server with data of every kind, and dumps its state to detect changes. */
 import assert from "node:assert/strict";
-import { places } from "./places.ts";
-import type { Place } from "./places.ts";
-import type { Requests } from "./requests.ts";
-import type { RightsServer } from "./rights-server.ts";
+import { accessScopes } from "./places.ts";
+import type { AccessScope } from "./places.ts";
+import type { RequestsByProtocol } from "./requests.ts";
+import type { PermissionsServer } from "./rights-server.ts";
 
 /** The requests that create the test data of one scope. */
-const filling: Requests = {
+const filling: RequestsByProtocol = {
   resp: [
     "NAMESPACE CREATE {namespace}.old",
     "SET {key} text",
@@ -36,7 +36,7 @@ const filling: Requests = {
   ],
 };
 
-const fillingSeries: Requests = {
+const fillingSeries: RequestsByProtocol = {
   http: [["POST /write?db={db}", "boiler,room=cellar v=1 1\ngauge v=1 1"]],
   influxql: [
     "CREATE RETENTION POLICY short ON plant DURATION 1d REPLICATION 1",
@@ -45,7 +45,7 @@ const fillingSeries: Requests = {
   ],
 };
 
-const lookingAtPlace: Requests = {
+const lookingAtPlace: RequestsByProtocol = {
   resp: [
     "MGET {key} {number}",
     "SMEMBERS {set}",
@@ -61,12 +61,12 @@ const lookingAtPlace: Requests = {
   ],
 };
 
-const lookingAtNamespace: Requests = {
+const lookingAtNamespace: RequestsByProtocol = {
   resp: ["SCAN 0 COUNT 1000", "ZGETRANGE * *", "BUCKET.LIST"],
   http: ["GET /api/v1/topics", "GET /api/v1/groups", "GET /api/v1/schedules"],
 };
 
-const lookingAtAll: Requests = {
+const lookingAtAll: RequestsByProtocol = {
   resp: ["ACL LIST", "CONFIG GET *", "NAMESPACE LIST team", "NAMESPACE LIST"],
   influxql: [
     "SHOW DATABASES; SHOW RETENTION POLICIES; SHOW CONTINUOUS QUERIES; SHOW SUBSCRIPTIONS; " +
@@ -75,20 +75,20 @@ const lookingAtAll: Requests = {
 };
 
 /** One scope from each of the two namespaces. */
-const first = places.at(0) ?? assert.fail();
-const last = places.at(-1) ?? assert.fail();
+const first = accessScopes.at(0) ?? assert.fail();
+const last = accessScopes.at(-1) ?? assert.fail();
 
 /** Creates the test data in every scope, and returns the scopes with an open delivery each. */
-export async function fill(server: RightsServer): Promise<readonly Place[]> {
-  for (const place of places) await server.manage(filling, place);
+export async function createTestData(server: PermissionsServer): Promise<readonly AccessScope[]> {
+  for (const place of accessScopes) await server.manage(filling, place);
   await server.manage(fillingSeries, last);
-  return Promise.all(places.map((place) => server.deliver(place, "due")));
+  return Promise.all(accessScopes.map((place) => server.deliver(place, "due")));
 }
 
 /** Returns a text dump of all state that a request could have changed. */
-export async function contentsOf(server: RightsServer): Promise<readonly string[]> {
+export async function dumpServerState(server: PermissionsServer): Promise<readonly string[]> {
   const texts = await Promise.all([
-    ...places.map((place) => server.manage(lookingAtPlace, place)),
+    ...accessScopes.map((place) => server.manage(lookingAtPlace, place)),
     ...[first, last].map((place) => server.manage(lookingAtNamespace, place)),
     server.manage(lookingAtAll, last),
   ]);

@@ -1,23 +1,23 @@
 /** The permission table for documents. Key patterns also apply to bucket names. */
 import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
-import { encoded } from "../support/documents-fixture.ts";
-import { inTransaction } from "./operation.ts";
-import type { DataArgument, Operation } from "./operation.ts";
+import { encodeObject } from "../support/documents-fixture.ts";
+import { transactRequest } from "./operation.ts";
+import type { DataArgument, PermissionRow } from "./operation.ts";
 
 /** Builds a DataService call of a bucket method. */
 function call(
   name: string,
   args: Readonly<Record<string, unknown>> = {},
 ): readonly [string, ...DataArgument[]] {
-  return [`bucket.${name}`, "{bucket}", encoded(args)];
+  return [`bucket.${name}`, "{bucket}", encodeObject(args)];
 }
 
 const named = { namespace: "{namespace}", arguments: [encodeData("{bucket}")] };
-const stream = { ...named, arguments: [...named.arguments, encodeData(encoded({}))] };
+const stream = { ...named, arguments: [...named.arguments, encodeData(encodeObject({}))] };
 const update = { filter: {}, update: { $inc: { size: 1 } } };
 const replacement = { filter: {}, document: { size: 3 } };
 
-export const documentOperations: readonly Operation[] = [
+export const documentOperations: readonly PermissionRow[] = [
   {
     does: "find documents",
     needs: "@read, reads the key",
@@ -52,9 +52,9 @@ export const documentOperations: readonly Operation[] = [
       ["DataService.QueryDocuments", stream],
       ["DataService.AggregateDocuments", stream],
       ["DataService.WatchDocuments", named],
-      inTransaction(...call("findOne")),
-      inTransaction(...call("find")),
-      inTransaction(...call("aggregate")),
+      transactRequest(...call("findOne")),
+      transactRequest(...call("find")),
+      transactRequest(...call("aggregate")),
     ],
   },
   {
@@ -107,7 +107,7 @@ export const documentOperations: readonly Operation[] = [
       call("deleteOne", { filter: {} }),
       call("deleteMany", { filter: {} }),
     ],
-    grpc: [inTransaction(...call("updateOne", update))],
+    grpc: [transactRequest(...call("updateOne", update))],
     http: [
       ["PATCH /api/v1/buckets/{bucket}/documents/{id}", { size: 3 }],
       "DELETE /api/v1/buckets/{bucket}/documents/{id}",

@@ -2,13 +2,13 @@
  * The permission table for events, groups and schedules. Key patterns also apply to topic names.
  */
 import { encodePublish } from "../../src/client/encode-publish.ts";
-import { inCall, inTransaction } from "./operation.ts";
-import type { Operation } from "./operation.ts";
-import type { Names } from "./words.ts";
+import { callRequest, transactRequest } from "./operation.ts";
+import type { PermissionRow } from "./operation.ts";
+import type { PlaceholderValues } from "./words.ts";
 
 const event = { message_id: "new", schedule_ts: 4e12, payload: "x", topic: "{topic}" };
 
-const publishing: readonly Operation[] = [
+const publishing: readonly PermissionRow[] = [
   {
     does: "publish events",
     needs: "@event @write, writes the topic",
@@ -25,7 +25,7 @@ const publishing: readonly Operation[] = [
       ["EventService.PublishBatch", { events: [event] }],
       ["EventService.PublishEach", { events: [event] }],
       ["EventService.PublishStream", { events: [event] }],
-      inTransaction("events.publish", "{topic}", "new", 4e12, "x"),
+      transactRequest("events.publish", "{topic}", "new", 4e12, "x"),
     ],
     events: ["publish", "publishBatch", "publishEncoded", "publishBatchEncoded"],
   },
@@ -39,7 +39,7 @@ const publishing: readonly Operation[] = [
     ],
     grpc: [
       ["EventService.Cancel", { topic: "{topic}", message_ids: ["later"] }],
-      inTransaction("events.cancel", "{topic}", undefined, undefined, "later"),
+      transactRequest("events.cancel", "{topic}", undefined, undefined, "later"),
     ],
     events: ["cancel", "cancelEvents"],
   },
@@ -56,13 +56,13 @@ const publishing: readonly Operation[] = [
         "EventService.Reschedule",
         { topic: "{topic}", message_ids: ["later"], schedule_ts: 4e12 + 1 },
       ],
-      inTransaction("events.reschedule", "{topic}", { at: 4e12 + 1 }, undefined, "later"),
+      transactRequest("events.reschedule", "{topic}", { at: 4e12 + 1 }, undefined, "later"),
     ],
     events: ["reschedule", "rescheduleEvents"],
   },
 ];
 
-const reading: readonly Operation[] = [
+const reading: readonly PermissionRow[] = [
   {
     does: "read events",
     needs: "@event @read, reads the topic",
@@ -113,7 +113,7 @@ const reading: readonly Operation[] = [
   },
 ];
 
-const consuming: readonly Operation[] = [
+const consuming: readonly PermissionRow[] = [
   {
     does: "consume events",
     needs: "@event, reads the topic",
@@ -142,15 +142,15 @@ const consuming: readonly Operation[] = [
       ["POST /api/v1/deliveries/ack", { deliveryIds: ["{deliveryId}"] }],
     ],
     grpc: [
-      inCall("events.reportProgress", "{deliveryId}", "half"),
+      callRequest("events.reportProgress", "{deliveryId}", "half"),
       ["EventService.Ack", { delivery_id: "{deliveryId}", success: true }],
-      inTransaction("events.ack", "{deliveryId}"),
+      transactRequest("events.ack", "{deliveryId}"),
     ],
     events: ["settleEncoded", "extendEncoded", "reportProgress"],
   },
 ];
 
-const topics: readonly Operation[] = [
+const topics: readonly PermissionRow[] = [
   {
     does: "look at topics, groups and schedules",
     needs: "@event @read, of readable topics",
@@ -303,7 +303,7 @@ const topics: readonly Operation[] = [
 
 /** Builds an argument of startBatch. It contains the topic, so it is encoded for each scope. */
 const encodedEvent = (id: string) => ({
-  bytes: ({ topic = "" }: Names) => {
+  bytes: ({ topic = "" }: PlaceholderValues) => {
     return Buffer.from(encodePublish([{ topic, id, at: 4e12, payload: "x" }], { now: 0 }));
   },
 });
@@ -314,20 +314,20 @@ const startBatch = {
   arguments: [{ text: "new" }, encodedEvent("child"), encodedEvent("join"), { text: "continue" }],
 };
 
-const results: readonly Operation[] = [
+const results: readonly PermissionRow[] = [
   {
     does: "read the result of an event",
     needs: "@event @read, reads the topic",
     resp: ["EVENT.RESULT {topic} later", "EVENT.RESULT {topic} later BLOCK 1"],
     http: ["GET /api/v1/topics/{topic}/events/{id}/result?waitMs=1"],
-    grpc: [inCall("events.result", "{topic}", "later")],
+    grpc: [callRequest("events.result", "{topic}", "later")],
     events: ["result"],
   },
   {
     does: "set the failure policy",
     needs: "@event @write, writes the topic",
     http: [["PUT /api/v1/topics/{topic}/failure-policy", { deadLetterTopic: "{prefix}failed" }]],
-    grpc: [inCall("events.setFailurePolicy", "{topic}", {})],
+    grpc: [callRequest("events.setFailurePolicy", "{topic}", {})],
     events: ["setFailurePolicy"],
   },
   {
@@ -339,12 +339,15 @@ const results: readonly Operation[] = [
     does: "read a batch (result-routes.test.ts has one that exists)",
     needs: "@event @read, of readable topics",
     http: ["GET /api/v1/batches/{id}", "GET /api/v1/batches/{id}/children"],
-    grpc: [inCall("events.getBatch", "{id}"), inCall("events.listBatchChildren", { id: "{id}" })],
+    grpc: [
+      callRequest("events.getBatch", "{id}"),
+      callRequest("events.listBatchChildren", { id: "{id}" }),
+    ],
     events: ["getBatch", "listBatchChildren"],
   },
 ];
 
-const workflows: readonly Operation[] = [
+const workflows: readonly PermissionRow[] = [
   {
     does: "read the runs of a workflow",
     needs: "@read, reads the workflow",
@@ -362,7 +365,7 @@ const workflows: readonly Operation[] = [
   },
 ];
 
-export const eventOperations: readonly Operation[] = [
+export const eventOperations: readonly PermissionRow[] = [
   ...publishing,
   ...reading,
   ...consuming,

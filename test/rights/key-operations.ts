@@ -1,9 +1,9 @@
 /** The permission table for keys, ordered maps, namespaces and transactions. */
-import { inTransaction } from "./operation.ts";
-import type { Operation } from "./operation.ts";
+import { transactRequest } from "./operation.ts";
+import type { PermissionRow } from "./operation.ts";
 import { setOperations } from "./set-operations.ts";
 
-const strings: readonly Operation[] = [
+const strings: readonly PermissionRow[] = [
   {
     does: "read a string",
     needs: "@read, reads the key",
@@ -20,7 +20,7 @@ const strings: readonly Operation[] = [
       "BITFIELD_RO {key} GET u8 0",
     ],
     data: [["keys.get", "{key}"]],
-    grpc: [inTransaction("keys.get", "{key}")],
+    grpc: [transactRequest("keys.get", "{key}")],
   },
   {
     does: "store a string",
@@ -36,7 +36,7 @@ const strings: readonly Operation[] = [
       "SETRANGE {key} 1 new",
     ],
     data: [["keys.set", "{key}", "new"]],
-    grpc: [inTransaction("keys.set", "{key}", "new")],
+    grpc: [transactRequest("keys.set", "{key}", "new")],
   },
   {
     does: "store a string and get what was there",
@@ -69,7 +69,7 @@ const strings: readonly Operation[] = [
 /** The SHA-1 hash of the script "return". */
 const sha = "63143b6f8007b98c53ca2149822777b3566f9241";
 
-const scripts: readonly Operation[] = [
+const scripts: readonly PermissionRow[] = [
   {
     does: "run a script",
     needs: "+@all, reads and writes the key",
@@ -97,7 +97,7 @@ const scripts: readonly Operation[] = [
   },
 ];
 
-const streams: readonly Operation[] = [
+const streams: readonly PermissionRow[] = [
   {
     does: "read a stream",
     needs: "@read, reads the key",
@@ -137,7 +137,7 @@ const streams: readonly Operation[] = [
   { does: "explain the commands on streams", needs: "+@all", resp: ["XGROUP HELP", "XINFO HELP"] },
 ];
 
-const lists: readonly Operation[] = [
+const lists: readonly PermissionRow[] = [
   {
     does: "read a list",
     needs: "@read, reads the key",
@@ -192,7 +192,7 @@ const lists: readonly Operation[] = [
   },
 ];
 
-const hashes: readonly Operation[] = [
+const hashes: readonly PermissionRow[] = [
   {
     does: "read a hash",
     needs: "@read, reads the key",
@@ -232,7 +232,7 @@ const hashes: readonly Operation[] = [
   },
 ];
 
-const anyKeys: readonly Operation[] = [
+const anyKeys: readonly PermissionRow[] = [
   {
     does: "tell when a key expires",
     needs: "@read, reads the key",
@@ -335,7 +335,7 @@ const anyKeys: readonly Operation[] = [
   },
 ];
 
-const maps: readonly Operation[] = [
+const maps: readonly PermissionRow[] = [
   {
     does: "read an ordered map",
     needs: "@read, reads the key",
@@ -401,7 +401,7 @@ const maps: readonly Operation[] = [
   },
 ];
 
-const namespaces: readonly Operation[] = [
+const namespaces: readonly PermissionRow[] = [
   {
     does: "look at namespaces",
     needs: "@read or @write, the namespace",
@@ -438,7 +438,7 @@ const namespaces: readonly Operation[] = [
   },
 ];
 
-const transactions: readonly Operation[] = [
+const transactions: readonly PermissionRow[] = [
   {
     does: "run a transaction",
     needs: "@transaction",
@@ -459,7 +459,7 @@ const transactions: readonly Operation[] = [
   { does: "watch a key", needs: "@transaction, reads or writes the key", resp: ["WATCH {key}"] },
 ];
 
-export const keyOperations: readonly Operation[] = [
+export const keyOperations: readonly PermissionRow[] = [
   ...strings,
   ...setOperations,
   ...lists,

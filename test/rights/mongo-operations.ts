@@ -1,13 +1,13 @@
 /**
  * The permission table for MongoDB commands. Collections count as keys, databases as namespaces.
  */
-import type { Operation } from "./operation.ts";
+import type { PermissionRow } from "./operation.ts";
 
 const lsid = { id: "{id}" };
 const ns = "{namespace}.{key}";
 const roles: readonly string[] = [];
 
-export const mongoOperations: readonly Operation[] = [
+export const mongoOperations: readonly PermissionRow[] = [
   {
     does: "find out what the server is, and log in",
     needs: "nothing",

@@ -6,7 +6,7 @@
  * the categories that occur in the rules of users.ts are listed here.
  */
 
-export interface Need {
+export interface PermissionRequirement {
   /** The operation needs no credentials. */
   readonly isOpen?: true;
   /** The operation is denied to all users. */
@@ -143,8 +143,9 @@ const allNeeds = {
     key: "read",
   },
   "@event, READ": { ...events, series: "READ", isCommand: true },
-} as const satisfies Readonly<Record<string, Need>>;
+} as const satisfies Readonly<Record<string, PermissionRequirement>>;
 
-export type NeedName = keyof typeof allNeeds;
+export type RequirementName = keyof typeof allNeeds;
 
-export const needs: Readonly<Record<NeedName, Need>> = allNeeds;
+export const permissionRequirements: Readonly<Record<RequirementName, PermissionRequirement>> =
+  allNeeds;

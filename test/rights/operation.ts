@@ -7,26 +7,28 @@
  */
 import type { EventsService } from "../../src/engine/events/events-service.ts";
 import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
-import type { NeedName } from "./needs.ts";
+import type { RequirementName } from "./needs.ts";
 
 export type EventsMember = keyof EventsService;
 
 /** The name of a request, optionally followed by its body or arguments. */
-export type Named<Content> = string | readonly [name: string, ...content: readonly Content[]];
+export type NamedRequest<Content> =
+  | string
+  | readonly [name: string, ...content: readonly Content[]];
 
-export interface Operation {
+export interface PermissionRow {
   /** A short description of the operation. */
   readonly does: string;
   /** The required permissions, as defined in needs.ts. */
-  readonly needs: NeedName;
+  readonly needs: RequirementName;
   /** RESP commands, such as "GET {key}". */
   readonly resp?: readonly string[];
   /** HTTP requests, each with its method, path and query, and an optional body. */
-  readonly http?: readonly Named<object | string>[];
+  readonly http?: readonly NamedRequest<object | string>[];
   /** gRPC calls such as "EventService.Publish", each with an optional request message. */
-  readonly grpc?: readonly Named<object>[];
+  readonly grpc?: readonly NamedRequest<object>[];
   /** DataService operations such as "keys.get", with their arguments. */
-  readonly data?: readonly Named<DataArgument>[];
+  readonly data?: readonly NamedRequest<DataArgument>[];
   /** InfluxQL statements, which are sent over both HTTP and gRPC. */
   readonly influxql?: readonly string[];
   /** MongoDB commands, each optionally paired with the database to run it in. */
@@ -45,16 +47,16 @@ export type DataArgument =
   | Readonly<Record<string, string | number | boolean>>;
 
 /** Builds a DataService.Call request, for an event operation without a dedicated rpc. */
-export function inCall(
+export function callRequest(
   operation: string,
   ...values: readonly DataArgument[]
 ): readonly [string, object] {
-  const [, request] = inTransaction(operation, ...values);
+  const [, request] = transactRequest(operation, ...values);
   return ["DataService.Call", request];
 }
 
 /** Builds a DataService.Transact request that runs the operation inside a transaction. */
-export function inTransaction(
+export function transactRequest(
   operation: string,
   ...values: readonly DataArgument[]
 ): readonly [string, object] {

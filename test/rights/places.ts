@@ -3,7 +3,7 @@
  * can have permissions in one scope but not in another.
  */
 
-export interface Place {
+export interface AccessScope {
   readonly namespace: string;
   /** The prefix of all key, topic and channel names. */
   readonly prefix: string;
@@ -11,14 +11,14 @@ export interface Place {
   readonly names: Readonly<Record<string, string>>;
 }
 
-export const places: readonly Place[] = [
-  place("team", "team:"),
-  place("team", "other:"),
-  place("global", "team:"),
-  place("global", "pub:"),
+export const accessScopes: readonly AccessScope[] = [
+  createScope("team", "team:"),
+  createScope("team", "other:"),
+  createScope("global", "team:"),
+  createScope("global", "pub:"),
 ];
 
-function place(namespace: string, prefix: string): Place {
+function createScope(namespace: string, prefix: string): AccessScope {
   const words =
     "key number set zset hash list stream entry i64 f64 d128 topic channel new bucket workflow".split(
       " ",

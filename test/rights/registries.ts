@@ -10,7 +10,7 @@ import { commandsAndSubcommands } from "../../src/protocols/resp/categories.ts";
 import type { CommandSpec } from "../../src/protocols/resp/command.ts";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
-import type { Request } from "./requests.ts";
+import type { ProtocolRequest } from "./requests.ts";
 
 /** Internal methods that only the engine and guarded-events.ts call. */
 const engineMembers: ReadonlySet<string> = new Set([
@@ -24,10 +24,10 @@ const engineMembers: ReadonlySet<string> = new Set([
   "countsOfTopics",
 ]);
 
-type Kind = Request["kind"] | "member of the API of events";
+type Kind = ProtocolRequest["kind"] | "member of the API of events";
 
 /** The names of all operations, by kind. */
-export const registries: Readonly<Record<Kind, readonly string[]>> = {
+export const registeredOperations: Readonly<Record<Kind, readonly string[]>> = {
   "RESP command": commandsAndSubcommands(commandTable)
     .filter(standsAlone)
     .map(({ name }) => name.toUpperCase().replace("|", " ")),

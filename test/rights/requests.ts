@@ -1,10 +1,10 @@
 /** Expands a row of the permission table into requests, named as in the product's own tables. */
 import { parseQuery } from "../../src/influxql/parse.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
-import type { DataArgument, Named, Operation } from "./operation.ts";
+import type { DataArgument, NamedRequest, PermissionRow } from "./operation.ts";
 import { wordsOf } from "./words.ts";
 
-export type Request =
+export type ProtocolRequest =
   | {
       readonly kind: "RESP command";
       readonly name: string;
@@ -40,9 +40,12 @@ export type Request =
     };
 
 /** The fields of a row that contain requests. */
-export type Requests = Pick<Operation, "resp" | "http" | "grpc" | "data" | "influxql" | "mongo">;
+export type RequestsByProtocol = Pick<
+  PermissionRow,
+  "resp" | "http" | "grpc" | "data" | "influxql" | "mongo"
+>;
 
-export function requestsOf(row: Requests): readonly Request[] {
+export function requestsOf(row: RequestsByProtocol): readonly ProtocolRequest[] {
   const { resp = [], http = [], grpc = [], data = [], influxql = [], mongo = [] } = row;
   return [
     ...resp.map((line) => {
@@ -77,7 +80,7 @@ export function requestsOf(row: Requests): readonly Request[] {
   ];
 }
 
-function parts<Content>(each: Named<Content>): readonly [string, ...Content[]] {
+function parts<Content>(each: NamedRequest<Content>): readonly [string, ...Content[]] {
   return typeof each === "string" ? [each] : each;
 }
 

@@ -9,27 +9,27 @@ import { join } from "node:path";
 import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../../src/protocols/grpc/messages/data-values.ts";
 import { ServerProcess } from "../support/server-process.ts";
-import type { Asked } from "./answer.ts";
-import { GrpcAsker } from "./ask-grpc.ts";
-import { HttpAsker, authorization } from "./ask-http.ts";
+import type { AccessAttempt } from "./answer.ts";
+import { GrpcRequester } from "./ask-grpc.ts";
+import { HttpRequester, authorization } from "./ask-http.ts";
 import type { HttpRequest } from "./ask-http.ts";
-import { MongoAsker } from "./ask-mongo.ts";
-import { RespAsker } from "./ask-resp.ts";
-import { places } from "./places.ts";
-import type { Place } from "./places.ts";
+import { MongoRequester } from "./ask-mongo.ts";
+import { RespRequester } from "./ask-resp.ts";
+import { accessScopes } from "./places.ts";
+import type { AccessScope } from "./places.ts";
 import { requestsOf } from "./requests.ts";
-import type { Request, Requests } from "./requests.ts";
+import type { ProtocolRequest, RequestsByProtocol } from "./requests.ts";
 import type { TestUser } from "./users.ts";
 import { password, users } from "./users.ts";
-import { valueWithNames, withNames, wordsOf } from "./words.ts";
+import { fillPlaceholdersDeep, fillPlaceholders, wordsOf } from "./words.ts";
 
-export class RightsServer {
+export class PermissionsServer {
   readonly #process: ServerProcess;
   readonly #directory: string;
-  readonly #grpc: GrpcAsker;
-  readonly #http: HttpAsker;
-  readonly #resp: RespAsker;
-  readonly #mongo: MongoAsker;
+  readonly #grpc: GrpcRequester;
+  readonly #http: HttpRequester;
+  readonly #resp: RespRequester;
+  readonly #mongo: MongoRequester;
   /** An HTTP server that accepts the posts of time-series subscriptions and webhooks. */
   readonly #sink: Server;
   readonly #sinkUrl: string;
@@ -42,20 +42,20 @@ export class RightsServer {
     const address = sink.address();
     const port = typeof address === "object" && address !== null ? address.port : 0;
     this.#sinkUrl = `http://127.0.0.1:${port}`;
-    this.#grpc = new GrpcAsker(String(process.ready.grpc));
-    this.#http = new HttpAsker(process.url(""));
-    this.#resp = new RespAsker(Number(process.ready.resp?.split(":").at(-1)));
-    this.#mongo = new MongoAsker(String(process.ready.mongo));
+    this.#grpc = new GrpcRequester(String(process.ready.grpc));
+    this.#http = new HttpRequester(process.url(""));
+    this.#resp = new RespRequester(Number(process.ready.resp?.split(":").at(-1)));
+    this.#mongo = new MongoRequester(String(process.ready.mongo));
   }
 
-  static async start(): Promise<RightsServer> {
+  static async start(): Promise<PermissionsServer> {
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-rights-"));
     const sink = createServer((_request, response) => response.writeHead(204).end());
     await once(sink.listen(0, "127.0.0.1"), "listening");
     const flags = ["--mongo-addr", "127.0.0.1:0", "--mongo-fail-points"];
     flags.push("--webhook-hosts", "127.0.0.1");
     const process = await ServerProcess.start(directory, flags);
-    const server = new RightsServer(process, directory, sink);
+    const server = new PermissionsServer(process, directory, sink);
     try {
       await server.#makeUsers();
       return server;
@@ -77,35 +77,42 @@ export class RightsServer {
   }
 
   /** Sends a request as the given user, with its placeholders filled in from the scope. */
-  ask(request: Request, { credentials }: TestUser, place: Place): Promise<Asked> {
-    const names: Place["names"] = { ...place.names, password, sink: this.#sinkUrl };
+  ask(
+    request: ProtocolRequest,
+    { credentials }: TestUser,
+    place: AccessScope,
+  ): Promise<AccessAttempt> {
+    const names: AccessScope["names"] = { ...place.names, password, sink: this.#sinkUrl };
     const { namespace } = place;
     const apiKeys = this.#apiKeys;
-    const http = (line: string, body?: HttpRequest["body"]): Promise<Asked> => {
+    const http = (line: string, body?: HttpRequest["body"]): Promise<AccessAttempt> => {
       return this.#http.ask({ credentials, apiKeys, line, body });
     };
-    const grpc = (name: string, message: object): Promise<Asked> => {
+    const grpc = (name: string, message: object): Promise<AccessAttempt> => {
       const who = authorization(credentials, apiKeys);
       return this.#grpc.ask({ name, message, metadata: { ...who, "cronos-namespace": namespace } });
     };
     switch (request.kind) {
       case "RESP command": {
-        const words = wordsOf(request.line).map((word) => withNames(word, names));
+        const words = wordsOf(request.line).map((word) => fillPlaceholders(word, names));
         return this.#resp.ask({ credentials, namespace, words, isPlain: request.isPlain });
       }
       case "HTTP route": {
-        const body = valueWithNames(request.body, names) as HttpRequest["body"];
-        return http(inNamespace(withNames(request.line, encoded(names)), namespace), body);
+        const body = fillPlaceholdersDeep(request.body, names) as HttpRequest["body"];
+        return http(inNamespace(fillPlaceholders(request.line, encoded(names)), namespace), body);
       }
       case "rpc":
-        return grpc(request.name, withBytes(valueWithNames(request.message, names) as object));
+        return grpc(
+          request.name,
+          withBytes(fillPlaceholdersDeep(request.message, names) as object),
+        );
       case "operation of DataService": {
-        const values = valueWithNames(request.values, names) as readonly DataValue[];
+        const values = fillPlaceholdersDeep(request.values, names) as readonly DataValue[];
         const message = { operation: request.name, namespace, arguments: values.map(encodeData) };
         return grpc("DataService.Call", message);
       }
       case "InfluxQL statement": {
-        const text = withNames(request.text, names);
+        const text = fillPlaceholders(request.text, names);
         if (request.over === "gRPC") {
           return grpc("DataService.QuerySeries", { database: names["db"], text });
         }
@@ -114,14 +121,14 @@ export class RightsServer {
       }
       case "MongoDB command": {
         const { database = namespace } = request;
-        const command = valueWithNames(request.command, names) as object;
+        const command = fillPlaceholdersDeep(request.command, names) as object;
         return this.#mongo.ask({ credentials, database, command });
       }
     }
   }
 
   /** Sends the requests in order as the administrator, and returns the responses as text. */
-  async manage(requests: Requests, place: Place): Promise<readonly string[]> {
+  async manage(requests: RequestsByProtocol, place: AccessScope): Promise<readonly string[]> {
     const [administrator = assert.fail()] = users;
     const texts: string[] = [];
     for (const request of requestsOf(requests)) {
@@ -134,7 +141,7 @@ export class RightsServer {
   }
 
   /** Publishes and takes an event. Returns the scope with {deliveryId} set to that delivery. */
-  async deliver(place: Place, event: string): Promise<Place> {
+  async deliver(place: AccessScope, event: string): Promise<AccessScope> {
     const resp = [
       `EVENT.PUBLISH {topic} ${event} IN 1 x`,
       "EVENT.TAKE {topic} GROUP {group} BLOCK 120000",
@@ -157,7 +164,7 @@ export class RightsServer {
       assert.equal(text, "+OK");
     }
     this.#resp.close();
-    const [place = assert.fail()] = places;
+    const [place = assert.fail()] = accessScopes;
     const influxql = [
       "CREATE DATABASE plant",
       `CREATE USER "series-administrator" WITH PASSWORD '${password}' WITH ALL PRIVILEGES`,

@@ -4,24 +4,24 @@
  */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { contentsOf, fill } from "./contents.ts";
+import { dumpServerState, createTestData } from "./contents.ts";
 import { documentOperations } from "./document-operations.ts";
 import { eventOperations } from "./event-operations.ts";
 import { keyOperations } from "./key-operations.ts";
 import { mongoOperations } from "./mongo-operations.ts";
-import { needs } from "./needs.ts";
-import type { NeedName } from "./needs.ts";
-import type { Operation } from "./operation.ts";
-import type { Place } from "./places.ts";
-import { registries } from "./registries.ts";
+import { permissionRequirements } from "./needs.ts";
+import type { RequirementName } from "./needs.ts";
+import type { PermissionRow } from "./operation.ts";
+import type { AccessScope } from "./places.ts";
+import { registeredOperations } from "./registries.ts";
 import { requestsOf } from "./requests.ts";
-import { RightsServer } from "./rights-server.ts";
+import { PermissionsServer } from "./rights-server.ts";
 import { seriesOperations } from "./series-operations.ts";
 import { serverOperations } from "./server-operations.ts";
-import { sessionFaults } from "./sessions.ts";
-import { faultsOf, trialsOf } from "./trials.ts";
+import { findSessionMismatches } from "./sessions.ts";
+import { runTrials, trialsOf } from "./trials.ts";
 
-const files: readonly (readonly [file: string, table: readonly Operation[]])[] = [
+const files: readonly (readonly [file: string, table: readonly PermissionRow[]])[] = [
   ["key-operations.ts", keyOperations],
   ["document-operations.ts", documentOperations],
   ["mongo-operations.ts", mongoOperations],
@@ -31,12 +31,12 @@ const files: readonly (readonly [file: string, table: readonly Operation[]])[] =
 ];
 const rows = files.flatMap(([, table]) => table);
 
-let server: RightsServer;
-let places: readonly Place[];
+let server: PermissionsServer;
+let places: readonly AccessScope[];
 
 before(async () => {
-  server = await RightsServer.start();
-  places = await fill(server);
+  server = await PermissionsServer.start();
+  places = await createTestData(server);
 });
 after(() => server.stop());
 
@@ -52,7 +52,7 @@ test("every operation of the product has a row, and every row an operation", () 
     }),
   ]);
   const served = new Set(
-    Object.entries(registries).flatMap(([kind, names]) => {
+    Object.entries(registeredOperations).flatMap(([kind, names]) => {
       return names.map((name) => `${kind} ${name}`);
     }),
   );
@@ -70,19 +70,19 @@ test("every operation of the product has a row, and every row an operation", () 
 });
 
 test("GET /session reports the permissions that each user really has", async () => {
-  assert.deepEqual(await sessionFaults(server, rows, places), []);
+  assert.deepEqual(await findSessionMismatches(server, rows, places), []);
 });
 
 for (const [file, table] of files) {
   test(`${file}: unauthorized requests are refused and change nothing`, async () => {
     const faults: string[] = [];
-    let contents = await contentsOf(server);
+    let contents = await dumpServerState(server);
     for (const row of table) {
       const count = faults.length;
       const refused = trialsOf(row, places).filter(({ wanted }) => wanted !== "allowed");
-      faults.push(...(await faultsOf(server, refused)));
+      faults.push(...(await runTrials(server, refused)));
       if (isReading(row.needs)) continue;
-      const now = await contentsOf(server);
+      const now = await dumpServerState(server);
       const changed = now.filter((text, at) => text !== contents[at]);
       contents = now;
       // A request that was not refused may have changed something.
@@ -98,13 +98,13 @@ for (const [file, table] of files) {
     const faults: string[] = [];
     for (const row of table) {
       const allowed = trialsOf(row, places).filter(({ wanted }) => wanted === "allowed");
-      faults.push(...(await faultsOf(server, allowed)));
+      faults.push(...(await runTrials(server, allowed)));
     }
     assert.deepEqual(faults, []);
   });
 }
 
-function isReading(name: NeedName): boolean {
-  const { categories = [], series } = needs[name];
+function isReading(name: RequirementName): boolean {
+  const { categories = [], series } = permissionRequirements[name];
   return categories.includes("read") || (series === "READ" && categories.length === 0);
 }

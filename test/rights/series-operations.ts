@@ -7,8 +7,8 @@ import {
   writeRequestCodec,
 } from "../../src/protocols/http/influx/prometheus/messages.ts";
 import { encodeSnappy } from "../../src/base/snappy.ts";
-import { inTransaction } from "./operation.ts";
-import type { Operation } from "./operation.ts";
+import { transactRequest } from "./operation.ts";
+import type { PermissionRow } from "./operation.ts";
 
 const labels = [{ name: "__name__", value: "boiler" }];
 const samples = [{ value: 1, timestamp: 1 }];
@@ -21,7 +21,7 @@ const prometheusQuery = encodeSnappy(
   readRequestCodec.encode({ queries: [{ from: 0, to: 2, matchers }] }),
 );
 
-const points: readonly Operation[] = [
+const points: readonly PermissionRow[] = [
   {
     does: "write points of one measurement",
     needs: "WRITE, or an API key for the measurement",
@@ -46,7 +46,7 @@ const points: readonly Operation[] = [
   {
     does: "write points in a transaction",
     needs: "@transaction, WRITE",
-    grpc: [inTransaction("series.write", "{db}", "boiler v=1")],
+    grpc: [transactRequest("series.write", "{db}", "boiler v=1")],
   },
   {
     does: "query points",
@@ -86,7 +86,7 @@ const points: readonly Operation[] = [
   },
 ];
 
-const databases: readonly Operation[] = [
+const databases: readonly PermissionRow[] = [
   {
     does: "see which databases one may use",
     needs: "an account",
@@ -134,7 +134,7 @@ const databases: readonly Operation[] = [
   },
 ];
 
-const administration: readonly Operation[] = [
+const administration: readonly PermissionRow[] = [
   {
     does: "manage databases",
     needs: "an administrator of time series",
@@ -203,4 +203,8 @@ const administration: readonly Operation[] = [
   },
 ];
 
-export const seriesOperations: readonly Operation[] = [...points, ...databases, ...administration];
+export const seriesOperations: readonly PermissionRow[] = [
+  ...points,
+  ...databases,
+  ...administration,
+];

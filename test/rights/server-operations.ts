@@ -1,7 +1,7 @@
 /** The permission table for connection, pub/sub and server commands. */
-import type { Operation } from "./operation.ts";
+import type { PermissionRow } from "./operation.ts";
 
-const connection: readonly Operation[] = [
+const connection: readonly PermissionRow[] = [
   {
     does: "say who one is, and leave",
     needs: "nothing",
@@ -91,7 +91,7 @@ const connection: readonly Operation[] = [
   },
 ];
 
-const channels: readonly Operation[] = [
+const channels: readonly PermissionRow[] = [
   {
     does: "use a channel",
     needs: "@pubsub, the channel",
@@ -123,7 +123,7 @@ const channels: readonly Operation[] = [
   },
 ];
 
-const server: readonly Operation[] = [
+const server: readonly PermissionRow[] = [
   { does: "ask how much there is", needs: "@read", http: ["GET /api/v1/stats"] },
   { does: "let another node lead", needs: "@admin", http: ["POST /api/v1/cluster/transfer"] },
   { does: "compare the nodes", needs: "@admin", http: ["POST /api/v1/cluster/verify"] },
@@ -262,4 +262,4 @@ const server: readonly Operation[] = [
   },
 ];
 
-export const serverOperations: readonly Operation[] = [...connection, ...channels, ...server];
+export const serverOperations: readonly PermissionRow[] = [...connection, ...channels, ...server];

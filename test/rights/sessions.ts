@@ -1,11 +1,11 @@
 /** Checks the `may` and `commands` fields of GET /session against the permission table. */
 import { routes } from "../../src/protocols/http/routes.ts";
-import type { Operation } from "./operation.ts";
-import type { Place } from "./places.ts";
+import type { PermissionRow } from "./operation.ts";
+import type { AccessScope } from "./places.ts";
 import { requestsOf } from "./requests.ts";
-import type { Request } from "./requests.ts";
-import type { RightsServer } from "./rights-server.ts";
-import { expected, users } from "./users.ts";
+import type { ProtocolRequest } from "./requests.ts";
+import type { PermissionsServer } from "./rights-server.ts";
+import { expectedOutcome, users } from "./users.ts";
 
 /** These operations need more permissions on a real task or binding than on a fake id. */
 const takeMore = /^(?:(?:pause|resume|stop)(?:Task|Job)|deleteBinding)$/;
@@ -19,15 +19,15 @@ interface Told {
   readonly commands: readonly string[];
 }
 
-export async function sessionFaults(
-  server: RightsServer,
-  rows: readonly Operation[],
-  places: readonly Place[],
+export async function findSessionMismatches(
+  server: PermissionsServer,
+  rows: readonly PermissionRow[],
+  places: readonly AccessScope[],
 ): Promise<readonly string[]> {
   const faults: string[] = [];
-  const ask = async (user: (typeof users)[number], place: Place): Promise<Told> => {
+  const ask = async (user: (typeof users)[number], place: AccessScope): Promise<Told> => {
     const [request] = requestsOf({ http: ["GET /session?namespace={namespace}"] });
-    const { text } = await server.ask(request as Request, user, place);
+    const { text } = await server.ask(request as ProtocolRequest, user, place);
     return JSON.parse(text.slice("200 ".length)) as Told;
   };
   const named = rows.map((row) => ({ ...row, names: requestsOf(row).flatMap(nameOf) }));
@@ -40,7 +40,7 @@ export async function sessionFaults(
       const told = new Set([...may, ...commands.map((name) => `command ${name}`)]);
       const allowed = new Set(
         named.flatMap(({ needs, names }) => {
-          return here.some((each) => expected(user, needs, each) === "allowed") ? names : [];
+          return here.some((each) => expectedOutcome(user, needs, each) === "allowed") ? names : [];
         }),
       );
       for (const name of new Set(named.flatMap(({ names }) => names))) {
@@ -54,7 +54,7 @@ export async function sessionFaults(
   return faults;
 }
 
-function nameOf({ kind, name }: Request): readonly string[] {
+function nameOf({ kind, name }: ProtocolRequest): readonly string[] {
   if (kind === "RESP command") return [`command ${name.toLowerCase().replace(" ", "|")}`];
   const id = kind === "HTTP route" ? operationIds.get(name) : undefined;
   return id === undefined ? [] : [id];

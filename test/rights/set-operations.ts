@@ -1,7 +1,7 @@
 /** The permission table for sets and sorted sets. */
-import type { Operation } from "./operation.ts";
+import type { PermissionRow } from "./operation.ts";
 
-export const setOperations: readonly Operation[] = [
+export const setOperations: readonly PermissionRow[] = [
   {
     does: "read a set or sorted set",
     needs: "@read, reads the key",

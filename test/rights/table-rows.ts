@@ -8,15 +8,15 @@ import type { CommandCall } from "../../src/protocols/mongo/command.ts";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { CommandArguments } from "../../src/protocols/mongo/request/arguments.ts";
 import { documentOf } from "../support/documents-fixture.ts";
-import type { Request } from "./requests.ts";
+import type { ProtocolRequest } from "./requests.ts";
 
 /** Returns the request's row, or undefined if it has none, as with RESP-only commands. */
-export function rowOf(request: Request): Operation | undefined {
+export function operationForRequest(request: ProtocolRequest): Operation | undefined {
   const row = candidateOf(request);
   return row?.rule === undefined ? undefined : (row as Operation);
 }
 
-function candidateOf(request: Request): Partial<Operation> | undefined {
+function candidateOf(request: ProtocolRequest): Partial<Operation> | undefined {
   const { name } = request;
   switch (request.kind) {
     case "RESP command": {

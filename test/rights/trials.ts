@@ -1,34 +1,37 @@
 /**
  * Sends the requests of the permission table as each user in each scope, and checks the outcomes.
  */
-import type { Asked } from "./answer.ts";
-import { needs } from "./needs.ts";
-import type { Operation } from "./operation.ts";
-import { places as allPlaces } from "./places.ts";
-import type { Place } from "./places.ts";
+import type { AccessAttempt } from "./answer.ts";
+import { permissionRequirements } from "./needs.ts";
+import type { PermissionRow } from "./operation.ts";
+import { accessScopes as allPlaces } from "./places.ts";
+import type { AccessScope } from "./places.ts";
 import { requestsOf } from "./requests.ts";
-import type { Request } from "./requests.ts";
-import type { RightsServer } from "./rights-server.ts";
-import { expected, users } from "./users.ts";
-import type { Outcome, TestUser } from "./users.ts";
+import type { ProtocolRequest } from "./requests.ts";
+import type { PermissionsServer } from "./rights-server.ts";
+import { expectedOutcome, users } from "./users.ts";
+import type { AccessOutcome, TestUser } from "./users.ts";
 
 /** The requests that one user sends in one scope, and their expected outcome. */
-export interface Trial {
-  readonly row: Operation;
-  readonly requests: readonly Request[];
+export interface PermissionTrial {
+  readonly row: PermissionRow;
+  readonly requests: readonly ProtocolRequest[];
   readonly user: TestUser;
-  readonly place: Place;
-  readonly wanted: Outcome;
+  readonly place: AccessScope;
+  readonly wanted: AccessOutcome;
 }
 
 /** Returns the trials of a row for every user, in each scope that can affect the outcome. */
-export function trialsOf(row: Operation, places: readonly Place[]): readonly Trial[] {
-  const { namespace, channel, key } = needs[row.needs];
+export function trialsOf(
+  row: PermissionRow,
+  places: readonly AccessScope[],
+): readonly PermissionTrial[] {
+  const { namespace, channel, key } = permissionRequirements[row.needs];
   const isAnywhere = namespace === undefined && channel === undefined && key === undefined;
   const requests = requestsOf(row);
   return users.flatMap((user) => {
     const trials = places.map((place) => {
-      return { row, requests, user, place, wanted: expected(user, row.needs, place) };
+      return { row, requests, user, place, wanted: expectedOutcome(user, row.needs, place) };
     });
     if (isAnywhere || trials[0]?.wanted === "unknown user") return trials.slice(-1);
     // If a user is refused everywhere, test only the most permissive scope of each namespace.
@@ -38,9 +41,9 @@ export function trialsOf(row: Operation, places: readonly Place[]): readonly Tri
 }
 
 /** Sends the requests of all users at the same time; returns unexpected outcomes. */
-export async function faultsOf(
-  server: RightsServer,
-  trials: readonly Trial[],
+export async function runTrials(
+  server: PermissionsServer,
+  trials: readonly PermissionTrial[],
 ): Promise<readonly string[]> {
   const faults = await Promise.all(
     trials.map(async (trial, at) => {
@@ -61,27 +64,31 @@ export async function faultsOf(
   return faults.flat();
 }
 
-function faultIn(trial: Trial, answer: Asked): string | undefined {
+function faultIn(trial: PermissionTrial, answer: AccessAttempt): string | undefined {
   const { row, user, place, wanted } = trial;
-  const outcome = tellsTooMuch(trial, answer) ? "told of other topics" : answer.outcome;
+  const outcome = leaksTopics(trial, answer) ? "told of other topics" : answer.outcome;
   if (outcome === wanted) return undefined;
   const said = `${answer.request} → ${answer.text}`.slice(0, 300);
   const where = `${user.label} in ${place.namespace}`;
   return `${where}: ${outcome}, not ${wanted} (needs ${row.needs}): ${said}`;
 }
 
-function usesDelivery(request: Request): boolean {
+function usesDelivery(request: ProtocolRequest): boolean {
   const isOfKeys = request.kind === "operation of DataService";
   return !isOfKeys && JSON.stringify(request).includes("{deliveryId}");
 }
 
 /** Reports whether the response lists a topic that the user may not read. */
-function tellsTooMuch({ row, user, place }: Trial, { outcome, text }: Asked): boolean {
-  if (outcome !== "allowed" || needs[row.needs].isOfReadableTopics !== true) return false;
+function leaksTopics(
+  { row, user, place }: PermissionTrial,
+  { outcome, text }: AccessAttempt,
+): boolean {
+  if (outcome !== "allowed" || permissionRequirements[row.needs].isOfReadableTopics !== true)
+    return false;
   // A not-found error only echoes the topic from the request.
   if (/^(?:404|NOT_FOUND)/.test(text)) return false;
   return allPlaces.some((other) => {
-    const mayRead = expected(user, "@event @read, reads the topic", other) === "allowed";
+    const mayRead = expectedOutcome(user, "@event @read, reads the topic", other) === "allowed";
     const isHere = other.namespace === place.namespace;
     return isHere && !mayRead && text.includes(`"topic":"${other.names["topic"]}"`);
   });

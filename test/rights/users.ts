@@ -1,7 +1,7 @@
 /** Test users that cover every kind of rule, and a model of the outcome that each should get. */
-import { needs } from "./needs.ts";
-import type { Need, NeedName } from "./needs.ts";
-import type { Place } from "./places.ts";
+import { permissionRequirements } from "./needs.ts";
+import type { PermissionRequirement, RequirementName } from "./needs.ts";
+import type { AccessScope } from "./places.ts";
 
 /** How a request is authenticated. */
 export type Credentials =
@@ -53,13 +53,17 @@ function named(name: string, rules?: string, series?: TestUser["series"]): TestU
   };
 }
 
-export type Outcome = "allowed" | "refused" | "unknown user";
+export type AccessOutcome = "allowed" | "refused" | "unknown user";
 
 /**
  * The expected outcome of an operation. Rules are applied as in docs/reference/permissions.md.
  */
-export function expected(user: TestUser, name: NeedName, place: Place): Outcome {
-  const need = needs[name];
+export function expectedOutcome(
+  user: TestUser,
+  name: RequirementName,
+  place: AccessScope,
+): AccessOutcome {
+  const need = permissionRequirements[name];
   if (need.isOpen === true) return "allowed";
   if (!isKnown(user, need)) return "unknown user";
   if (need.isOff === true) return "refused";
@@ -69,18 +73,28 @@ export function expected(user: TestUser, name: NeedName, place: Place): Outcome 
 }
 
 /** Reports whether the credentials are accepted. API keys are only valid for time series. */
-function isKnown({ credentials, rules = "" }: TestUser, { series, isCommand }: Need): boolean {
+function isKnown(
+  { credentials, rules = "" }: TestUser,
+  { series, isCommand }: PermissionRequirement,
+): boolean {
   if (credentials.kind === "key") return series !== undefined && isCommand !== true;
   return credentials.kind === "password" && !rules.startsWith("off");
 }
 
-function mayUseSeries({ series }: TestUser, need: NonNullable<Need["series"]>): boolean {
+function mayUseSeries(
+  { series }: TestUser,
+  need: NonNullable<PermissionRequirement["series"]>,
+): boolean {
   if (need === "points" && series === "all points") return true;
   return need === "account" || series === "administrator" || series === need;
 }
 
 /** Reports whether the user's root rules or one of its selectors allow the operation. */
-function obeysRules(text: string, need: Need, { namespace, prefix }: Place): boolean {
+function obeysRules(
+  text: string,
+  need: PermissionRequirement,
+  { namespace, prefix }: AccessScope,
+): boolean {
   const sets = text.split(" (").map((set) => set.replace(")", "").split(" "));
   const [rules = []] = sets;
   // Users without a rule for namespaces work in "global".
@@ -90,7 +104,7 @@ function obeysRules(text: string, need: Need, { namespace, prefix }: Place): boo
   return sets.some((set) => obeysSet(set, need, (need.keyPrefix ?? "") + prefix));
 }
 
-function obeysSet(rules: readonly string[], need: Need, prefix: string): boolean {
+function obeysSet(rules: readonly string[], need: PermissionRequirement, prefix: string): boolean {
   const decides = (rule: string): boolean => {
     const [, category = ""] = /^[+-]@(.+)/.exec(rule) ?? [];
     return category === "all" || need.categories?.includes(category) === true;

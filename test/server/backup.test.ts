@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import type { TestContext } from "node:test";
 import { createClient } from "redis";
-import { endOf, runCommand, ServerProcess, startCommand } from "../support/server-process.ts";
+import { waitForExit, runCommand, ServerProcess, startCommand } from "../support/server-process.ts";
 import { until } from "../support/until.ts";
 
 async function start(t: TestContext, dataDir: string) {
@@ -71,7 +71,7 @@ async function checkFile(file: string, to: string): Promise<void> {
 
 test("a command reports in one line that its standard output is full", async () => {
   const launcher = ["sh", "-c", 'exec "$@" >/dev/full', "sh"];
-  const { code, stderr } = await endOf(startCommand(["completion", "bash"], { launcher }));
+  const { code, stderr } = await waitForExit(startCommand(["completion", "bash"], { launcher }));
   assert.equal(code, 1);
   assert.match(stderr, /^cronosdb: Cannot write to standard output: ENOSPC[^\n]*\n$/);
 });

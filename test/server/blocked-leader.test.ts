@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";
-import { writeFiles } from "../support/certificates.ts";
+import { writePemFiles } from "../support/certificates.ts";
 import { operatorSetup } from "../support/nats-keys.ts";
 import { startBroker } from "../support/one-broker.ts";
 import { requireServer } from "../support/real-server.ts";
@@ -24,7 +24,7 @@ test("a busy leader keeps its lease, and commands that waited succeed", async (t
   if (program === undefined) return;
   const { settings, creds } = operatorSetup();
   const { address } = await startBroker(t, { program, settings });
-  const files = writeFiles(t, { creds, blocker });
+  const files = writePemFiles(t, { creds, blocker });
   const flags = (node: string) => {
     const access = ["--cluster-creds", files.creds, "--cluster-name", "busy"];
     return ["--cluster", address, ...access, "--node-id", node, "--cluster-lease=4s"];

@@ -7,7 +7,7 @@ import { createClient } from "redis";
 import { connect, transact } from "../../src/index.ts";
 import type { RedisClient, RemoteDatabase } from "../../src/index.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
-import { ServerTurns } from "../support/server-turns.ts";
+import { RotatingServers } from "../support/server-turns.ts";
 import { SharedFailovers } from "../support/shared-failovers.ts";
 import type { Failover } from "../support/shared-failovers.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
@@ -21,7 +21,7 @@ const retryMs = 300_000;
 const patience = { retryMs, timeoutMs: retryMs };
 
 interface Cluster {
-  readonly turns: ServerTurns;
+  readonly turns: RotatingServers;
   readonly failover: Failover;
 }
 
@@ -134,7 +134,7 @@ const replayed = { topic: "replayed", count: 1_000 };
 /**
  * Publishes the events to replay. It runs first so that it does not compete with the other loads.
  */
-async function publishForReplay({ addresses }: ServerTurns): Promise<void> {
+async function publishForReplay({ addresses }: RotatingServers): Promise<void> {
   await using db = await connect(addresses, patience);
   const { topic, count } = replayed;
   const payload = "x".repeat(40_000);
@@ -262,7 +262,7 @@ cases.set("connect() waits for the server that is about to take over", async (_t
 });
 
 test("when another server takes over", { concurrency: true }, async (t) => {
-  const turns = await ServerTurns.start(t, 3);
+  const turns = await RotatingServers.start(t, 3);
   await publishForReplay(turns);
   const failovers = new SharedFailovers(turns, signals);
   await Promise.all(

@@ -6,8 +6,8 @@ import { connect } from "../../src/client/connect.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { GrpcCaller } from "../support/grpc-caller.ts";
 import { until, untilEqual } from "../support/until.ts";
-import { listed, wholeServer } from "../support/whole-server.ts";
-import type { WholeServer } from "../support/whole-server.ts";
+import { listClients, startInProcessServer } from "../support/whole-server.ts";
+import type { InProcessServer } from "../support/whole-server.ts";
 
 /** A connection or stream that a client keeps open. */
 interface Opened {
@@ -17,7 +17,7 @@ interface Opened {
   readonly ended: () => string | undefined;
 }
 
-type Open = (server: WholeServer, user: string, t: TestContext) => Promise<Opened>;
+type Open = (server: InProcessServer, user: string, t: TestContext) => Promise<Opened>;
 
 const basic = (user: string): string => `Basic ${Buffer.from(`${user}:x`).toString("base64")}`;
 
@@ -96,13 +96,13 @@ const others: Readonly<Record<string, Open>> = {
 async function fixture(t: TestContext) {
   // In real time, ages would vary and an idle exclusive transaction would end after a second.
   const clock = new SimulatedClock(Date.now());
-  const server = await wholeServer(t, {}, clock);
+  const server = await startInProcessServer(t, {}, clock);
   const admin = await server.administer();
   await admin.check("ACL SETUSER bob on >x ~* &* +@all", "+OK\r\n");
   const body = new URLSearchParams({ q: "CREATE DATABASE d; GRANT READ ON d TO bob" });
   await (await fetch(`${server.http}/query`, { method: "POST", body })).text();
   const find = async (shown: Opened["shown"]) => {
-    const all = await listed(admin, "USER bob");
+    const all = await listClients(admin, "USER bob");
     return all.find((client) => {
       return Object.entries(shown).every(([name, value]) => client[name] === value);
     });
@@ -121,7 +121,7 @@ async function fixture(t: TestContext) {
   return { server, clock, admin, open, openAll, find };
 }
 
-async function stats({ http }: WholeServer) {
+async function stats({ http }: InProcessServer) {
   const text = await (await fetch(`${http}/metrics`)).text();
   const gauge = (name: string): number => {
     return Number(new RegExp(`^cronosdb_${name} (\\d+)$`, "m").exec(text)?.[1]);
@@ -275,9 +275,9 @@ test("BEGIN EXCLUSIVE shows which clients it blocks, and its timeout is logged",
   const grpc = new GrpcCaller(server.grpc);
   t.after(() => grpc.close());
   const configured = grpc.call("TopicService", "ConfigureTopic", { topic: "u" });
-  const waiting = async () => (await listed(admin)).filter(({ flags }) => flags === "b");
+  const waiting = async () => (await listClients(admin)).filter(({ flags }) => flags === "b");
   await until(async () => (await waiting()).length === 3);
-  const holders = (await listed(admin)).filter(({ tx }) => tx === "exclusive");
+  const holders = (await listClients(admin)).filter(({ tx }) => tx === "exclusive");
   assert.equal(holders.length, 1);
   assert.deepEqual((await waiting()).map(({ protocol }) => protocol).toSorted(), [
     "grpc",
@@ -315,8 +315,8 @@ test("an exclusive transaction of connect() is shown, and ended, like one of RES
     async (tx) => {
       await tx.keys().set("a", "1");
       client.ask("BEGIN EXCLUSIVE");
-      await until(async () => (await listed(admin)).some(({ flags }) => flags === "b"));
-      const [holder] = (await listed(admin, "PROTOCOL grpc")).filter(({ tx: state }) => {
+      await until(async () => (await listClients(admin)).some(({ flags }) => flags === "b"));
+      const [holder] = (await listClients(admin, "PROTOCOL grpc")).filter(({ tx: state }) => {
         return state === "exclusive";
       });
       // Wait long enough for the transaction to appear in the slow log.
@@ -352,7 +352,7 @@ test("CLIENT PAUSE on the admin port blocks writes of every protocol", async (t)
   await grpc.call("TopicService", "ListTopics");
   // Wait until all three writes have arrived.
   await until(async () => {
-    const commands = (await listed(admin)).map(({ cmd }) => cmd);
+    const commands = (await listClients(admin)).map(({ cmd }) => cmd);
     return ["set", "POST:/write", "ConfigureTopic"].every((each) => commands.includes(each));
   });
   await clock.advance(59_000);

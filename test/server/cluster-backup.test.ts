@@ -11,7 +11,7 @@ import { verifyBackupFiles, restoreBackupFiles } from "../../src/cli/backup/rest
 import { RespLink } from "../../src/cli/transfer/resp-link.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
-import { patient, steadyFlags } from "../support/cluster-deadlines.ts";
+import { longTimeoutOptions, longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import type { NatsAccount } from "../support/nats-account.ts";
 import { NodeProcess } from "../support/node-process.ts";
@@ -66,7 +66,7 @@ async function countIn(files: readonly string[], to: string): Promise<number> {
 
 /** Deletes all streams, which resets the NATS servers to an empty state. */
 async function deleteStreams(nats: NatsAccount): Promise<void> {
-  const connection = await connectNats(nats.addresses, patient);
+  const connection = await connectNats(nats.addresses, longTimeoutOptions);
   const { streams } = await jetstreamManager(connection, { timeout: 60_000 });
   for (const name of ["cronosdb-log-0", "cronosdb-log-0-lease"]) await streams.delete(name);
   await connection.close();
@@ -79,7 +79,7 @@ test("any node can back up a cluster, which can be restored with a different siz
   const at = (name: string): string => join(directory, name);
   const nats = await openNatsAccount(program);
   const optionsOf = async (name: string) => ({ flags: [...small, "--backup-dir", at(name)] });
-  const cluster = await ServerCluster.start(nats, { flags: steadyFlags, optionsOf });
+  const cluster = await ServerCluster.start(nats, { flags: longLeaseFlags, optionsOf });
   const restored: NodeProcess[] = [];
   t.after(async () => {
     await Promise.all(restored.map((node) => node.stop("SIGKILL")));
@@ -117,7 +117,7 @@ test("any node can back up a cluster, which can be restored with a different siz
   await restoreBackupFiles([at("other"), at("newer")], { to: at("m1") });
   for (const name of ["m1", "m2"]) {
     const place = { name, directory: at(name), servers: nats.addresses };
-    const node = await NodeProcess.plan({ ...place, flags: steadyFlags });
+    const node = await NodeProcess.plan({ ...place, flags: longLeaseFlags });
     restored.push(node);
     await node.start();
   }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
-import { patient } from "../support/cluster-deadlines.ts";
+import { longTimeoutOptions } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import { requireServer } from "../support/real-server.ts";
 import { startNode } from "../support/start-node.ts";
@@ -13,7 +13,7 @@ test("clusters with different names share no stream and no subject", async (t) =
   if (program === undefined) return;
   const nats = await openNatsAccount(program);
   t.after(() => nats.stop());
-  const observer = await connectNats(nats.addresses, patient);
+  const observer = await connectNats(nats.addresses, longTimeoutOptions);
   t.after(() => observer.close());
   const seen = new Set<string>();
   // Avoid ">", or requests to absent nodes would find a subscriber and time out.
@@ -34,7 +34,7 @@ test("clusters with different names share no stream and no subject", async (t) =
   await production.check("SET key production NX", "+OK\r\n");
   await staging.check("FLUSHALL", "+OK\r\n");
   await production.check("GET key", "$10\r\nproduction\r\n");
-  const { streams } = await jetstreamManager(observer, { timeout: patient.timeoutMs });
+  const { streams } = await jetstreamManager(observer, { timeout: longTimeoutOptions.timeoutMs });
   assert.deepEqual((await streams.names().next()).toSorted(), [
     "cronosdb-log-0",
     "cronosdb-log-0-lease",

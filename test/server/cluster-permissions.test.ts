@@ -1,7 +1,7 @@
 /** Clusters whose NATS users have exactly the permissions of docs/operations/security.md. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentedPermissions, usersWith } from "../support/nats-permissions.ts";
+import { documentedPermissions, natsUsersConfig } from "../support/nats-permissions.ts";
 import { startBroker } from "../support/one-broker.ts";
 import { requireServer } from "../support/real-server.ts";
 import { runCommand } from "../support/server-process.ts";
@@ -14,7 +14,7 @@ test("a cluster works with the documented permissions", async (t) => {
   const named = unnamed
     .replaceAll("cronosdb", "cronosdb-staging")
     .replaceAll("_INBOX", "cronosdb-staging.inbox");
-  const broker = await startBroker(t, { program, settings: usersWith({ unnamed, named }) });
+  const broker = await startBroker(t, { program, settings: natsUsersConfig({ unnamed, named }) });
   const flagsOf = (user: string, node: string): string[] => {
     return [`--cluster=${user}:secret@${broker.address}`, `--node-id=${node}`];
   };

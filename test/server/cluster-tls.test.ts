@@ -3,25 +3,28 @@ import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
-import { Authority, writeFiles } from "../support/certificates.ts";
-import { patient, steadyFlags } from "../support/cluster-deadlines.ts";
+import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";
+import { longTimeoutOptions, longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
-import { anyPorts } from "../support/node-process.ts";
+import { ephemeralPortFlags } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
 import { runCommand, ServerProcess } from "../support/server-process.ts";
 
 test("a node presents its certificate to NATS and rejects untrusted servers", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const authority = new Authority();
-  const files = writeFiles(t, { ...authority.issue(), ca: authority.cert });
-  const own = writeFiles(t, { ...authority.issue(), strange: new Authority("Other").cert });
+  const authority = new CertificateAuthority();
+  const files = writePemFiles(t, { ...authority.issue(), ca: authority.cert });
+  const own = writePemFiles(t, {
+    ...authority.issue(),
+    strange: new CertificateAuthority("Other").cert,
+  });
   const nats = await NatsCluster.start(program, { access: files });
   t.after(() => nats.stop());
   const dataDir = join(dirname(own.cert), "data");
   const servers = nats.addresses.map((address) => `tls://${address}`).join(",");
-  const flags = ["--cluster", servers, "--node-id", "n1", ...steadyFlags];
+  const flags = ["--cluster", servers, "--node-id", "n1", ...longLeaseFlags];
   const certificate = ["--cluster-tls-cert", own.cert, "--cluster-tls-key", own.key];
   const whole = [...flags, "--cluster-tls-ca", files.ca, ...certificate];
 
@@ -32,7 +35,13 @@ test("a node presents its certificate to NATS and rejects untrusted servers", as
     [[...whole, "--cluster-tls-key", files.key], 2, /cluster-tls-key .* is not the key of/],
   ] as const;
   for (const [given, code, expected] of refusals) {
-    const refused = await runCommand(["serve", "--data-dir", dataDir, ...anyPorts, ...given]);
+    const refused = await runCommand([
+      "serve",
+      "--data-dir",
+      dataDir,
+      ...ephemeralPortFlags,
+      ...given,
+    ]);
     assert.match(refused.stderr, expected);
     assert.equal(refused.code, code, refused.stderr);
   }
@@ -54,6 +63,12 @@ test("connectNats() does not fall back to plain text when TLS is requested", asy
   const nats = await openNatsAccount(program);
   t.after(() => nats.stop());
   const [address = ""] = nats.addresses;
-  await assert.rejects(connectNats([`tls://${address}`], patient), /does not support 'tls'/);
-  await assert.rejects(connectNats([address], { ...patient, tls: {} }), /does not support 'tls'/);
+  await assert.rejects(
+    connectNats([`tls://${address}`], longTimeoutOptions),
+    /does not support 'tls'/,
+  );
+  await assert.rejects(
+    connectNats([address], { ...longTimeoutOptions, tls: {} }),
+    /does not support 'tls'/,
+  );
 });

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "../../src/client/connect.ts";
-import { Page } from "../support/browser.ts";
-import { failoverFlags, steadyFlags } from "../support/cluster-deadlines.ts";
+import { BrowserPage } from "../support/browser.ts";
+import { failoverFlags, longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
@@ -63,7 +63,7 @@ test("another node takes over when the leader is killed or paused", async (t) =>
   }
   await writePoints(first);
   const [follower] = cluster.followers(first) as [NodeProcess];
-  const page = new Page(follower.url(""));
+  const page = new BrowserPage(follower.url(""));
   const { expiresAt } = (await page.logIn("default", "")).json();
   const session = (await page.ask("GET /session")).json();
   assert.deepEqual([session["node"], session["expiresAt"]], [follower.name, expiresAt]);
@@ -117,7 +117,9 @@ test("another node takes over when the leader is killed or paused", async (t) =>
 test("a follower forwards the requests that it cannot serve", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const cluster = await ServerCluster.start(await openNatsAccount(program), { flags: steadyFlags });
+  const cluster = await ServerCluster.start(await openNatsAccount(program), {
+    flags: longLeaseFlags,
+  });
   t.after(() => cluster.close());
   const leader = await cluster.settled();
   const [follower] = cluster.followers(leader) as [NodeProcess];
@@ -127,7 +129,7 @@ test("a follower forwards the requests that it cannot serve", async (t) => {
   const place = ["--data-dir", `${cluster.directory}/twice`, "--resp-addr", ":0"];
   const off = ["--grpc-addr", "off", "--http-addr", "off"];
   const twice = ["--cluster", servers, "--node-id", follower.name, ...place, ...off];
-  const refused = await runCommand(["serve", ...twice, ...steadyFlags]);
+  const refused = await runCommand(["serve", ...twice, ...longLeaseFlags]);
   assert.equal(refused.code, 2);
   assert.match(refused.stderr, /^cronosdb: Node n\d is already running: .*--node-id\n$/m);
 

@@ -8,12 +8,12 @@ import { failoverFlags } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
-import { isExcusable, isReplyError } from "../support/redis-errors.ts";
+import { isTransientReplyError, isReplyError } from "../support/redis-errors.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
 import type { ServerProcess } from "../support/server-process.ts";
-import { settledShards, twoShards } from "../support/settled-shards.ts";
+import { waitForStableShards, twoShardFlags } from "../support/settled-shards.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { until } from "../support/until.ts";
 
@@ -71,7 +71,7 @@ async function transfers(node: NodeProcess) {
 
 /** While a shard changes its leader, a transfer may be refused or lose its connection. */
 function unlessUnexpected(error: unknown): undefined {
-  if (isReplyError(error) && !isExcusable(error)) throw error;
+  if (isReplyError(error) && !isTransientReplyError(error)) throw error;
   return undefined;
 }
 
@@ -79,7 +79,7 @@ test("detaching and backing up a sharded node preserves transaction atomicity", 
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   // Name the cluster, to check that shards, shutdown and --detach all use it to find the logs.
-  const flags = [...twoShards, ...failoverFlags, "--cluster-name=bank"];
+  const flags = [...twoShardFlags, ...failoverFlags, "--cluster-name=bank"];
   // The first node stops without its NATS servers, and then waits for several timeouts in a row.
   const optionsOf = async (name: string) => {
     return name === "n1" ? { flags: ["--cluster-timeout=1s"] } : {};
@@ -104,7 +104,7 @@ test("detaching and backing up a sharded node preserves transaction atomicity", 
   };
   const [stays, stopped, killed] = [0, 1, 2].map((at) => must(cluster.nodes[at]));
   assert.ok(stays && stopped && killed);
-  await settledShards(stays, 2);
+  await waitForStableShards(stays, 2);
   const load = await transfers(stays);
   t.after(() => load.end());
 

@@ -6,8 +6,8 @@ import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/client/connect.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { awaitWithTimeout } from "../../src/ports/sleep.ts";
-import { Authority, writeFiles } from "../support/certificates.ts";
-import { ownerCalls } from "../support/owner-calls.ts";
+import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";
+import { prepareOwnerShardCalls } from "../support/owner-calls.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
 import { until } from "../support/until.ts";
@@ -68,9 +68,9 @@ test("calls and workers switch to their shard's process without reordering or du
 });
 
 test("with TLS and a password, calls on all kinds of data reach their owner", async (t) => {
-  const authority = new Authority();
+  const authority = new CertificateAuthority();
   const password = "a-long-test-password";
-  const files = writeFiles(t, { ...authority.issue(), ca: authority.cert });
+  const files = writePemFiles(t, { ...authority.issue(), ca: authority.cert });
   const ca = authority.cert;
   const secured = ["--tls-cert", files.cert, "--tls-key", files.key, "--requirepass", password];
   const server = await shardedServers(t).start([...flags, ...secured]);
@@ -81,7 +81,9 @@ test("with TLS and a password, calls on all kinds of data reach their owner", as
   const redis = new Redis(`rediss://${local(server.ready.resp)}`, { tls: { ca }, password });
   const args = [`https://default:${password}@${local(server.ready.http)}`];
   const env = { NODE_EXTRA_CA_CERTS: files.ca };
-  const call = await ownerCalls(db, { redis, args, env }).finally(() => redis.disconnect());
+  const call = await prepareOwnerShardCalls(db, { redis, args, env }).finally(() =>
+    redis.disconnect(),
+  );
 
   // A forwarded call would need the first connection, which is with the meta shard.
   const meta = must(server.shards[0]?.pid);

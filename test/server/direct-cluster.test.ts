@@ -5,19 +5,19 @@ import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
 import { readShards } from "../../src/cli/cluster/remote-shards.ts";
 import { connect } from "../../src/client/connect.ts";
-import { steadyFlags } from "../support/cluster-deadlines.ts";
+import { longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
-import { MARK, ownerCalls } from "../support/owner-calls.ts";
+import { REQUEST_MARKER, prepareOwnerShardCalls } from "../support/owner-calls.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
-import { twoShards } from "../support/settled-shards.ts";
+import { twoShardFlags } from "../support/settled-shards.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
 import { until } from "../support/until.ts";
 
 test("calls bypass the node that connect() was given if it lacks their shard", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const flags = [...twoShards, ...steadyFlags, "--replicas", "2"];
+  const flags = [...twoShardFlags, ...longLeaseFlags, "--replicas", "2"];
   const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags });
   t.after(() => cluster.close());
   const holders = await until(async () => {
@@ -30,10 +30,12 @@ test("calls bypass the node that connect() was given if it lacks their shard", a
   const db = await connect(proxy.address);
   const redis = new Redis(node.ports.resp, "127.0.0.1");
   t.after(() => db.close());
-  const call = await ownerCalls(db, { redis, args: [node.url("")] }).finally(() => redis.quit());
+  const call = await prepareOwnerShardCalls(db, { redis, args: [node.url("")] }).finally(() =>
+    redis.quit(),
+  );
   let forwarded = 0;
   proxy.cutWhen((passing) => {
-    if (passing.includes(MARK)) forwarded++;
+    if (passing.includes(REQUEST_MARKER)) forwarded++;
     return false;
   });
   await until(async () => {

@@ -8,7 +8,7 @@ import { must } from "../../src/base/assert.ts";
 import { readStatus, formatStatus } from "../../src/cli/cluster/read-status.ts";
 import { openFileTree } from "../../src/engine/open/open-file-tree.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
-import { steadyFlags } from "../support/cluster-deadlines.ts";
+import { longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import { NetworkLink } from "../support/network-link.ts";
 import type { NodeProcess } from "../support/node-process.ts";
@@ -119,7 +119,7 @@ test("verify names a node with a changed row, until it has been copied again", a
   if (program === undefined) return;
   const broker = await startBroker(t, { program });
   const nats = { addresses: [broker.address], stop: async () => {} };
-  const cluster = await ServerCluster.start(nats, { flags: steadyFlags });
+  const cluster = await ServerCluster.start(nats, { flags: longLeaseFlags });
   t.after(() => cluster.close());
   const leader = await cluster.settled();
   const node = must(cluster.followers(leader)[0]);

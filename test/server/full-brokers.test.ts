@@ -4,13 +4,13 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { createClient } from "redis";
 import { connectNode } from "../../src/cluster/connect-node.ts";
-import { patient } from "../support/cluster-deadlines.ts";
+import { longTimeoutOptions } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
-import { accountWith, withoutAccountInfo } from "../support/nats-permissions.ts";
+import { natsAccountConfig, withoutAccountInfo } from "../support/nats-permissions.ts";
 import { startBroker } from "../support/one-broker.ts";
 import { requireServer } from "../support/real-server.ts";
 import { runCommand } from "../support/server-process.ts";
-import { settledShards, twoShards } from "../support/settled-shards.ts";
+import { waitForStableShards, twoShardFlags } from "../support/settled-shards.ts";
 import { startNode } from "../support/start-node.ts";
 import { until } from "../support/until.ts";
 
@@ -73,9 +73,9 @@ test("three brokers never get full, also without their monitoring ports", async 
 
 /** Starts a two-shard node, which retains both logs because it has never seen another node. */
 async function twoLogs(t: TestContext, flags: readonly string[]) {
-  const own = ["--node-id=n1", "--memtable-size=1MB", ...twoShards];
+  const own = ["--node-id=n1", "--memtable-size=1MB", ...twoShardFlags];
   const { server } = await startNode(t, [...flags, ...own]);
-  await settledShards(server, 0);
+  await waitForStableShards(server, 0);
   const client = createClient({ url: `redis://${server.ready.resp ?? ""}` });
   client.on("error", () => {});
   t.after(() => client.destroy());
@@ -100,11 +100,16 @@ test("with a known limit no write is refused, whichever shard's log has the spac
 test("with an unknown limit, a refused write causes an idle shard's log to be trimmed", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const settings = accountWith("max_file: 32MB", withoutAccountInfo);
+  const settings = natsAccountConfig("max_file: 32MB", withoutAccountInfo);
   const broker = await startBroker(t, { program, settings });
   const { server, set } = await twoLogs(t, [`--cluster=u:p@${broker.address}`]);
   const megabytesOf = async (shard: number): Promise<number> => {
-    const place = { ...patient, servers: [`u:p@${broker.address}`], node: "n", isReader: true };
+    const place = {
+      ...longTimeoutOptions,
+      servers: [`u:p@${broker.address}`],
+      node: "n",
+      isReader: true,
+    };
     const connection = await connectNode({ ...place, shard: String(shard) });
     return (await connection.log.state().finally(() => connection.close())).bytes / MB;
   };

@@ -7,14 +7,14 @@ import { MongoClient } from "mongodb";
 import type { MongoClientOptions } from "mongodb";
 import { changeShards } from "../../src/cli/cluster/remote-shards.ts";
 import { SHARDS_MAX } from "../../src/cluster/slot-map.ts";
-import { Authority, writeFiles } from "../support/certificates.ts";
+import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";
 import { failoverFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
-import { settledShards, twoShards } from "../support/settled-shards.ts";
+import { waitForStableShards, twoShardFlags } from "../support/settled-shards.ts";
 
 const auth = { username: "ann", password: "a long password" };
 const PAUSE_MS = 30;
@@ -23,10 +23,10 @@ const PAUSE_MS = 30;
 type Step = (count: number) => Promise<void>;
 
 async function startCluster(t: TestContext, program: string, hasTls: boolean) {
-  const authority = new Authority();
-  const { cert, key } = writeFiles(t, authority.issue());
+  const authority = new CertificateAuthority();
+  const { cert, key } = writePemFiles(t, authority.issue());
   const secure = hasTls ? [`--tls-cert=${cert}`, `--tls-key=${key}`] : [];
-  const flags = [...twoShards, ...failoverFlags, ...secure];
+  const flags = [...twoShardFlags, ...failoverFlags, ...secure];
   const nats = await openNatsAccount(program);
   const cluster = await ServerCluster.start(nats, { flags, hasMongo: true });
   const closers: (() => unknown)[] = [];
@@ -76,10 +76,10 @@ for (const hasTls of [false, true]) {
     const [second, third] = cluster.followers(first) as [NodeProcess, NodeProcess];
     const move = async (shard: number, { name: node }: NodeProcess): Promise<void> => {
       await changeShards(first.url(""), "move", { shard, node });
-      const leader = async () => (await settledShards(first, 2)).shards[shard]?.leader;
+      const leader = async () => (await waitForStableShards(first, 2)).shards[shard]?.leader;
       await cluster.until(async () => (await leader()) === node);
     };
-    await settledShards(first, 2);
+    await waitForStableShards(first, 2);
     await move(1, first);
     const rules = ["on", `>${auth.password}`, "~*", "+@all", "allnamespaces"];
     await redisOf(first).acl("SETUSER", "ann", ...rules);

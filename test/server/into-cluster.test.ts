@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { createClient } from "redis";
-import { steadyFlags } from "../support/cluster-deadlines.ts";
+import { longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
-import { anyPorts } from "../support/node-process.ts";
+import { ephemeralPortFlags } from "../support/node-process.ts";
 import { freePort, requireServer } from "../support/real-server.ts";
 import { runCommand, ServerProcess } from "../support/server-process.ts";
 import { until } from "../support/until.ts";
@@ -36,7 +36,7 @@ async function makePlace(t: TestContext): Promise<Place | undefined> {
     await rm(directory, { recursive: true, force: true });
   });
   const cluster = ["--cluster", nats.addresses.join(",")];
-  const flags = (node: string) => [...cluster, "--node-id", node, ...steadyFlags];
+  const flags = (node: string) => [...cluster, "--node-id", node, ...longLeaseFlags];
   return { at: (name) => join(directory, name), flags };
 }
 
@@ -154,7 +154,7 @@ test("a standalone database joins a cluster with all its data, and can be detach
   const other = await serve(at("other"));
   await fillWith(other, "other");
   await other.stop();
-  const third = ["--data-dir", at("other"), ...anyPorts, ...flags("n3")];
+  const third = ["--data-dir", at("other"), ...ephemeralPortFlags, ...flags("n3")];
   const refused = await runCommand(["serve", ...third]);
   assert.equal(refused.code, 2);
   assert.match(refused.stderr, /cluster has another database already.*empty --data-dir/);
@@ -171,7 +171,7 @@ test("a standalone database joins a cluster with all its data, and can be detach
   assert.deepEqual(await content(copy), expected("first"));
   assert.deepEqual(await ask(copy, "GET more"), ['"2"']);
 
-  const plain = await runCommand(["serve", "--data-dir", at("d2"), ...anyPorts]);
+  const plain = await runCommand(["serve", "--data-dir", at("d2"), ...ephemeralPortFlags]);
   assert.equal(plain.code, 2);
   assert.match(plain.stderr, /belongs to a node of a cluster.*--detach/);
   const repair = await runCommand(["repair", at("d2")]);

@@ -11,8 +11,8 @@ import { MongoClient } from "mongodb";
 import type { MongoServerError } from "mongodb";
 import { connect } from "../../src/client/connect.ts";
 import type { LimitReport } from "../../src/engine/limits/limits.ts";
-import { GrpcCaller, nextOf } from "../support/grpc-caller.ts";
-import { limitedServer } from "../support/limited-server.ts";
+import { GrpcCaller, nextStreamMessage } from "../support/grpc-caller.ts";
+import { startLimitsTestServer } from "../support/limited-server.ts";
 import { until } from "../support/until.ts";
 
 const tooMany = "Limit of user default exceeded: at most 2 requests a second; retry after";
@@ -23,7 +23,7 @@ function events(count: number, from = 0) {
 }
 
 test("RESP: commands are refused, except for setup, teardown and acknowledgements", async (t) => {
-  const { resp, limit, time, ready, report } = await limitedServer(t);
+  const { resp, limit, time, ready, report } = await startLimitsTestServer(t);
   const client = await resp();
   await limit("users/default", { requestsPerSecond: 2 });
   client.ask("SET a 1", "SET a 2", "SET a 3");
@@ -37,7 +37,7 @@ test("RESP: commands are refused, except for setup, teardown and acknowledgement
 });
 
 test("RESP: a transaction of any size passes or is refused as a whole", async (t) => {
-  const { resp, limit, time } = await limitedServer(t);
+  const { resp, limit, time } = await startLimitsTestServer(t);
   const client = await resp();
   await limit("users/default", { requestsPerSecond: 2 });
   const five = Array.from({ length: 5 }, () => "INCR n");
@@ -58,7 +58,7 @@ test("RESP: a transaction of any size passes or is refused as a whole", async (t
 });
 
 test("RESP: an exceeded quota is an OOM error and fails the whole MULTI", async (t) => {
-  const { resp, limit } = await limitedServer(t);
+  const { resp, limit } = await startLimitsTestServer(t);
   const client = await resp();
   await limit("namespaces/global", { pendingEvents: 1, storageBytes: 500 });
   const publish = (id: string): string => `EVENT.PUBLISH t ${id} IN 3600000 x`;
@@ -71,7 +71,7 @@ test("RESP: an exceeded quota is an OOM error and fails the whole MULTI", async 
 });
 
 test("connections are counted across protocols, including those opened before the limit", async (t) => {
-  const { resp, limit, ask, report, ready, atEnd } = await limitedServer(t);
+  const { resp, limit, ask, report, ready, atEnd } = await startLimitsTestServer(t);
   const first = await resp();
   await first.check("PING", "+PONG\r\n");
   await limit("users/default", { connections: 1 });
@@ -98,7 +98,7 @@ test("connections are counted across protocols, including those opened before th
 });
 
 test("HTTP: 429 with Retry-After, but never for limits, health and acknowledgements", async (t) => {
-  const { ask, limit, time } = await limitedServer(t);
+  const { ask, limit, time } = await startLimitsTestServer(t);
   await limit("users/default", { requestsPerSecond: 2, eventsPerSecond: 10 });
   const batch = (from: number) => {
     const body = { events: events(49, from).map((event) => ({ ...event, delayMs: 0 })) };
@@ -139,7 +139,7 @@ test("HTTP: 429 with Retry-After, but never for limits, health and acknowledgeme
 });
 
 test("HTTP: bodies without a length count, and lines are read more slowly", async (t) => {
-  const { limit, ready, report, time } = await limitedServer(t);
+  const { limit, ready, report, time } = await startLimitsTestServer(t);
   await limit("namespaces/global", { bytesPerSecond: 10_000 });
   const document = `{"text":"${"x".repeat(5_100)}"}\n`;
   const post = async (type: string, parts: readonly string[]): Promise<number | undefined> => {
@@ -158,7 +158,7 @@ test("HTTP: bodies without a length count, and lines are read more slowly", asyn
 });
 
 test("time series: keys and databases are limited over HTTP, gRPC and UDP", async (t) => {
-  const { engine, ask, limit, time, ready, atEnd, report } = await limitedServer(t);
+  const { engine, ask, limit, time, ready, atEnd, report } = await startLimitsTestServer(t);
   await engine.series("udp").query("CREATE DATABASE udp");
   const key = await engine.seriesKeys.create({ name: "s", database: "udp", access: "WRITE" });
   await limit("keys/udp%2Fs", { pointsPerSecond: 1 });
@@ -203,7 +203,7 @@ test("time series: keys and databases are limited over HTTP, gRPC and UDP", asyn
 });
 
 test("gRPC: RESOURCE_EXHAUSTED has a retry time, and streams get it in a receipt", async (t) => {
-  const { limit, ready, atEnd, time } = await limitedServer(t);
+  const { limit, ready, atEnd, time } = await startLimitsTestServer(t);
   const caller = new GrpcCaller(String(ready.grpc));
   atEnd(() => caller.close());
   const stream = caller.stream("EventService", "PublishStream");
@@ -212,7 +212,7 @@ test("gRPC: RESOURCE_EXHAUSTED has a retry time, and streams get it in a receipt
   const send = async (id: number) => {
     const list = events(3, id).map((each) => ({ ...event, message_id: each.id }));
     stream.write({ request_id: id, events: list });
-    const { receipts } = await nextOf(stream);
+    const { receipts } = await nextStreamMessage(stream);
     const [receipt] = receipts as Record<string, unknown>[];
     return [receipt?.["published_count"], receipt?.["error_code"], receipt?.["retry_after_ms"]];
   };
@@ -230,7 +230,7 @@ test("gRPC: RESOURCE_EXHAUSTED has a retry time, and streams get it in a receipt
 });
 
 test("connect() throws LIMIT_EXCEEDED with retryAfterMs, whatever was called", async (t) => {
-  const { limit, ready, atEnd, time, engine, report } = await limitedServer(t);
+  const { limit, ready, atEnd, time, engine, report } = await startLimitsTestServer(t);
   await engine.namespaces.create("team");
   const db = await connect(String(ready.grpc));
   atEnd(() => db.close());
@@ -259,7 +259,7 @@ test("connect() throws LIMIT_EXCEEDED with retryAfterMs, whatever was called", a
 });
 
 test("MongoDB: rates and quotas have its codes, and a cursor can be read to its end", async (t) => {
-  const { limit, ready, atEnd, time, engine } = await limitedServer(t);
+  const { limit, ready, atEnd, time, engine } = await startLimitsTestServer(t);
   await engine.namespaces.create("team");
   const client = await new MongoClient(`mongodb://${ready.mongo}/`).connect();
   atEnd(() => client.close());
@@ -298,7 +298,7 @@ test("MongoDB: rates and quotas have its codes, and a cursor can be read to its 
 });
 
 test("MongoDB: a login over the limit fails, and a refused transaction is retried", async (t) => {
-  const { limit, ready, atEnd, time, resp } = await limitedServer(t);
+  const { limit, ready, atEnd, time, resp } = await startLimitsTestServer(t);
   await (await resp()).check("ACL SETUSER ann on >pw +@all ~*", "+OK\r\n");
   await limit("users/ann", { connections: 1, requestsPerSecond: 1 });
   const open = (): MongoClient => {
@@ -322,7 +322,7 @@ test("MongoDB: a login over the limit fails, and a refused transaction is retrie
 });
 
 test("a refused worker starts once there is capacity, and can acknowledge over the limit", async (t) => {
-  const { limit, ready, atEnd, time, engine, report } = await limitedServer(t);
+  const { limit, ready, atEnd, time, engine, report } = await startLimitsTestServer(t);
   await engine.events.publishBatch(events(5).map((event) => ({ ...event, topic: "t", in: 0 })));
   const db = await connect(String(ready.grpc));
   atEnd(() => db.close());

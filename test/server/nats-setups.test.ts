@@ -10,8 +10,8 @@ import { connectNode } from "../../src/cluster/connect-node.ts";
 import { clusterJoinOptions } from "../../src/server/cluster-place.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { serverConfig } from "../../src/server/config/server-config.ts";
-import { Authority, writeFiles } from "../support/certificates.ts";
-import { patient } from "../support/cluster-deadlines.ts";
+import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";
+import { longTimeoutOptions } from "../support/cluster-deadlines.ts";
 import { natsVersion } from "../support/nats-cluster.ts";
 import { operatorSetup, userKey } from "../support/nats-keys.ts";
 import { startBroker } from "../support/one-broker.ts";
@@ -20,7 +20,11 @@ import { requireServer } from "../support/real-server.ts";
 type Flags = Readonly<Record<string, string>>;
 
 async function store(given: Flags): Promise<BrokerReport> {
-  const flags = { "node-id": "n1", "cluster-timeout": `${patient.timeoutMs}ms`, ...given };
+  const flags = {
+    "node-id": "n1",
+    "cluster-timeout": `${longTimeoutOptions.timeoutMs}ms`,
+    ...given,
+  };
   const config = serverConfig(readSettings({ flags, environment: {} }).values);
   const connection = await connectNode(clusterJoinOptions(config, must(config.cluster)));
   try {
@@ -45,10 +49,10 @@ async function refusesLogin(flags: Flags, secret: string): Promise<void> {
 
 /** Returns the `tls` block of a server with a certificate for `host`, and the flag to trust it. */
 function tlsFor(t: TestContext, host: string, more = "") {
-  const authority = new Authority();
+  const authority = new CertificateAuthority();
   // Add a DNS name, or verification would fall back to the common name "localhost".
   const hosts = [host, "nats.invalid"];
-  const files = writeFiles(t, { ...authority.issue({ hosts }), ca: authority.cert });
+  const files = writePemFiles(t, { ...authority.issue({ hosts }), ca: authority.cert });
   const settings = `tls { cert_file: "${files.cert}", key_file: "${files.key}", timeout: 9${more}}`;
   return { settings, trust: { "cluster-tls-ca": files.ca } };
 }
@@ -73,7 +77,7 @@ setupTest("an nkey", async (t, program) => {
   const other = userKey();
   const settings = `authorization { users: [{ nkey: ${own.publicKey} }] }`;
   const { address: cluster } = await startBroker(t, { program, settings });
-  const files = writeFiles(t, { own: `${own.seed}\n`, other: other.seed });
+  const files = writePemFiles(t, { own: `${own.seed}\n`, other: other.seed });
   await store({ cluster, "cluster-nkey": files.own });
   await refusesLogin({ cluster, "cluster-nkey": files.other }, other.seed);
 });
@@ -81,7 +85,7 @@ setupTest("an nkey", async (t, program) => {
 setupTest("a creds file", async (t, program) => {
   const { settings, creds } = operatorSetup();
   const { address: cluster } = await startBroker(t, { program, settings });
-  const files = writeFiles(t, { creds, other: operatorSetup().creds });
+  const files = writePemFiles(t, { creds, other: operatorSetup().creds });
   await store({ cluster, "cluster-creds": files.creds });
   await refusesLogin({ cluster, "cluster-creds": files.other }, "eyJ");
 });

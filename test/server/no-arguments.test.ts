@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { ReadyLine } from "../../src/server/server.ts";
-import { endOf, startCommand } from "../support/server-process.ts";
+import { waitForExit, startCommand } from "../support/server-process.ts";
 
 test("cronosdb without arguments starts a server and reports it", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-alone-"));
@@ -17,7 +17,7 @@ test("cronosdb without arguments starts a server and reports it", async (t) => {
     npm_command: "exec",
   };
   const server = startCommand([], { environment });
-  const end = endOf(server);
+  const end = waitForExit(server);
   t.after(async () => {
     server.kill("SIGKILL");
     await end;

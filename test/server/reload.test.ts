@@ -4,12 +4,12 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { productVersion } from "../../src/base/product-version.ts";
 import type { ReloadResult, ServerStatus } from "../../src/protocols/http/server-control.ts";
-import { followingServer } from "../support/following-server.ts";
-import { wholeServer } from "../support/whole-server.ts";
+import { startLeaderAndFollower } from "../support/following-server.ts";
+import { startInProcessServer } from "../support/whole-server.ts";
 
 async function reloadable(t: TestContext, first: Readonly<Record<string, string>> = {}) {
   const flags = { ...first };
-  const server = await wholeServer(t, flags);
+  const server = await startInProcessServer(t, flags);
   const ask = (path: string, options: RequestInit = {}) => fetch(server.http + path, options);
   const reload = async (changes: typeof first, headers: Record<string, string> = {}) => {
     Object.assign(flags, changes);
@@ -96,7 +96,7 @@ test("GET /api/v1/server describes the process", async (t) => {
 });
 
 test("a follower handles these routes locally, even without a leader", async (t) => {
-  const { http, loseLeader } = await followingServer(t);
+  const { http, loseLeader } = await startLeaderAndFollower(t);
   await loseLeader();
   const status = (await (await fetch(`${http}/api/v1/server`)).json()) as ServerStatus;
   assert.equal(`http://${status.addresses["http"]}`, http);

@@ -5,20 +5,24 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
-import { steadyFlags } from "../support/cluster-deadlines.ts";
+import { longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
 import type { ServerProcess } from "../support/server-process.ts";
-import { settledReplicas, settledShards, twoShards } from "../support/settled-shards.ts";
+import {
+  waitForStableReplicas,
+  waitForStableShards,
+  twoShardFlags,
+} from "../support/settled-shards.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { untilEqual } from "../support/until.ts";
 
 const keys = Array.from({ length: 100 }, (_, n) => `key:${n}`);
 const POINTS = 200;
-const flags = [...twoShards, ...steadyFlags];
+const flags = [...twoShardFlags, ...longLeaseFlags];
 
 async function run(...args: string[]): Promise<string> {
   const { code, stdout, stderr } = await runCommand(args);
@@ -80,13 +84,13 @@ test("a node without a shard serves, verifies and backs up all data", async (t) 
   const n1 = must(cluster.nodes[0]);
   const n2 = must(cluster.nodes[1]);
   const n3 = must(cluster.nodes[2]);
-  await settledShards(n1, 2);
+  await waitForStableShards(n1, 2);
   await fill(n1);
   const shown = await run("cluster", "replicas", "--count", "2", n1.url(""));
   assert.match(shown, /^Replicas: 2\nZones: n1 a, n2 b, n3 b$/m);
-  await settledReplicas([n1, n3]);
+  await waitForStableReplicas([n1, n3]);
   await run("cluster", "drain", "--node", "n3", n1.url(""));
-  await settledReplicas([n1, n2]);
+  await waitForStableReplicas([n1, n2]);
   await untilEqual(() => readdirSync(join(n3.directory, "shards")), []);
   for (const node of cluster.nodes) await checkData(node);
   assert.match(await run("cluster", "verify", n3.url("")), /^All nodes have the same \d+ rows/);
@@ -115,7 +119,7 @@ test("a node without a shard serves, verifies and backs up all data", async (t) 
       restored.push(await NodeProcess.plan({ ...place, flags: [...flags, "--cluster-name=new"] }));
       await restored.at(-1)?.start();
     }
-    await settledReplicas(restored);
+    await waitForStableReplicas(restored);
     await checkData(must(restored[1]));
   } finally {
     await Promise.all(restored.map((node) => node.stop("SIGKILL")));

@@ -5,13 +5,13 @@ import { test } from "node:test";
 import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
 import { readCluster } from "../../src/cli/cluster/remote-cluster.ts";
-import { failoverFlags, patient } from "../support/cluster-deadlines.ts";
+import { failoverFlags, longTimeoutOptions } from "../support/cluster-deadlines.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
-import { settledShards, twoShards } from "../support/settled-shards.ts";
+import { waitForStableShards, twoShardFlags } from "../support/settled-shards.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { untilEqual } from "../support/until.ts";
 
@@ -55,12 +55,12 @@ async function checkData(node: NodeProcess): Promise<void> {
 test("shards are distributed over the nodes, handed over, and survive the loss of a node", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const flags = [...twoShards, ...failoverFlags];
+  const flags = [...twoShardFlags, ...failoverFlags];
   const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags });
   t.after(() => cluster.close());
   const named = (name = ""): NodeProcess => must(cluster.nodes.find((node) => node.name === name));
   const first = named("n1");
-  const { shards } = await settledShards(first, 2);
+  const { shards } = await waitForStableShards(first, 2);
   assert.notEqual(shards[0]?.leader, shards[1]?.leader);
   const { brokers } = await readCluster(first.url(""));
   const streams = ["0", "0-lease", "1", "1-lease"].map((name) => `cronosdb-log-${name} 3`);
@@ -68,7 +68,7 @@ test("shards are distributed over the nodes, handed over, and survive the loss o
   assert.deepEqual(copies, streams);
 
   const client = new Redis.Cluster([{ host: "127.0.0.1", port: first.ports.resp }], {
-    slotsRefreshTimeout: patient.timeoutMs,
+    slotsRefreshTimeout: longTimeoutOptions.timeoutMs,
   });
   t.after(() => client.disconnect());
   await Promise.all(keys.map((key) => client.set(key, key)));
@@ -91,10 +91,10 @@ test("shards are distributed over the nodes, handed over, and survive the loss o
   const drained = named(shards[1]?.leader);
   const drain = await runCommand(["cluster", "drain", "--node", drained.name, first.url("")]);
   assert.match(drain.stdout, new RegExp(`^Drained: ${drained.name}$`, "m"), drain.stderr);
-  const lost = named((await settledShards(first, 2)).shards[1]?.leader);
+  const lost = named((await waitForStableShards(first, 2)).shards[1]?.leader);
   assert.notEqual(lost, drained);
   await lost.stop("SIGKILL");
-  await settledShards(drained, 1);
+  await waitForStableShards(drained, 1);
   await checkData(drained);
   assert.equal((await drained.stop()).code, 0);
   await cluster.close();

@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { steadyFlags } from "../support/cluster-deadlines.ts";
+import { longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { startBroker } from "../support/one-broker.ts";
 import { requireServer } from "../support/real-server.ts";
 import { runCommand } from "../support/server-process.ts";
-import { settledShards, twoShards } from "../support/settled-shards.ts";
+import { waitForStableShards, twoShardFlags } from "../support/settled-shards.ts";
 import { until } from "../support/until.ts";
 
 async function oneBroker(t: TestContext, program: string, deadlines: readonly string[]) {
@@ -24,7 +24,7 @@ async function oneBroker(t: TestContext, program: string, deadlines: readonly st
   });
   const start = async (name: string): Promise<NodeProcess> => {
     const place = { name, directory: join(root, name), servers: [broker.address] };
-    const node = await NodeProcess.plan({ ...place, flags: [...twoShards, ...deadlines] });
+    const node = await NodeProcess.plan({ ...place, flags: [...twoShardFlags, ...deadlines] });
     nodes.push(node);
     await node.start();
     return node;
@@ -39,13 +39,13 @@ function processOf({ log }: NodeProcess, shard: number): number {
 test("the ports stay open until the last shard is handed over", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const { start } = await oneBroker(t, program, steadyFlags);
+  const { start } = await oneBroker(t, program, longLeaseFlags);
   const n1 = await start("n1");
-  await settledShards(n1, 0);
+  await waitForStableShards(n1, 0);
   const pinned = await runCommand(["cluster", "move", "--shard=1", "--node=n1", n1.url("")]);
   assert.equal(pinned.code, 0, pinned.stderr);
   const n2 = await start("n2");
-  const { shards } = await settledShards(n1, 1);
+  const { shards } = await waitForStableShards(n1, 1);
   assert.deepEqual(
     shards.map(({ leader }) => leader),
     ["n1", "n1"],
@@ -73,7 +73,7 @@ test("the ports stay open until the last shard is handed over", async (t) => {
   }
   const { code, stderr } = await stopping;
   assert.equal(code, 0, stderr);
-  const after = await settledShards(n2, 0);
+  const after = await waitForStableShards(n2, 0);
   assert.deepEqual(
     after.shards.map(({ leader }) => leader),
     ["n2", "n2"],
@@ -85,7 +85,7 @@ test("with default deadlines, a node stops within Docker's 10 s while NATS hangs
   if (program === undefined) return;
   const { broker, start } = await oneBroker(t, program, []);
   const node = await start("n1");
-  await settledShards(node, 0);
+  await waitForStableShards(node, 0);
   broker.signal("SIGSTOP");
   const startMs = performance.now();
   const { code, stderr } = await node.stop();

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { GrpcCaller, nextOf } from "../support/grpc-caller.ts";
+import { GrpcCaller, nextStreamMessage } from "../support/grpc-caller.ts";
 import { RespConnection } from "../support/resp-connection.ts";
 import { ServerProcess } from "../support/server-process.ts";
 
@@ -34,7 +34,7 @@ async function firstDelivery(address: string, group: string) {
   const stream = caller.stream("EventService", "Subscribe");
   stream.on("error", () => caller.close());
   stream.write({ topic: "t", partition_id: -1, consumer_group: group });
-  return nextOf(stream);
+  return nextStreamMessage(stream);
 }
 
 test("events in progress at shutdown do not count as failed", async (t) => {

@@ -13,13 +13,13 @@ import { status } from "@grpc/grpc-js";
 import { InfluxDB } from "influx";
 import { createClient } from "redis";
 import { connect } from "../../src/client/connect.ts";
-import { Authority, writeFiles } from "../support/certificates.ts";
+import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";
 import { GrpcCaller } from "../support/grpc-caller.ts";
 import { requireServer } from "../support/real-server.ts";
 import { RespConnection } from "../support/resp-connection.ts";
 import { runCommand, ServerProcess } from "../support/server-process.ts";
 
-const authority = new Authority();
+const authority = new CertificateAuthority();
 const { cert: ca } = authority;
 
 interface Served {
@@ -29,7 +29,7 @@ interface Served {
 
 /** With "--tls-ca" among the flags, clients need a certificate. */
 async function serve(t: TestContext, flags: readonly string[] = []): Promise<Served> {
-  const files = writeFiles(t, { ...authority.issue(), ca });
+  const files = writePemFiles(t, { ...authority.issue(), ca });
   const tls = ["--tls-cert", files.cert, "--tls-key", files.key];
   const more = flags.flatMap((flag) => (flag === "--tls-ca" ? [flag, files.ca] : [flag]));
   const directory = join(dirname(files.cert), "data");
@@ -189,7 +189,7 @@ function isAnswered(address: string | null, given: object): Promise<boolean> {
 
 test("with --tls-ca clients need a certificate on every port that speaks TLS", async (t) => {
   const { server } = await serve(t, ["--tls-ca", "--admin-addr", ":0"]);
-  const stranger = new Authority("Somebody else").issue();
+  const stranger = new CertificateAuthority("Somebody else").issue();
   assert.equal((await fetch(server.url("/health"))).status, 200);
   for (const name of ["http", "grpc", "resp", "admin"] as const) {
     const address = server.ready[name];
@@ -258,7 +258,7 @@ test("a renewed certificate applies to new connections and keeps open ones alive
 
 /** Starts a server whose certificate directory is a symbolic link, as in Kubernetes. */
 async function renewable(t: TestContext) {
-  const { start } = writeFiles(t, { start: "" });
+  const { start } = writePemFiles(t, { start: "" });
   const directory = dirname(start);
   const link = join(directory, "current");
   let versions = 0;
@@ -277,13 +277,13 @@ async function renewable(t: TestContext) {
 }
 
 test("clients without the right certificate are refused, and logged with a reason", async (t) => {
-  const strange = new Authority().issue();
+  const strange = new CertificateAuthority().issue();
   const cases = [
     [{}, /from 127\.0\.0\.1:\d+ refused: peer did not return a certificate/],
     [strange, /from 127\.0\.0\.1:\d+ refused: certificate refused: \w+/],
   ] as const;
   for (const [own, expected] of cases) {
-    const files = writeFiles(t, { ...authority.issue(), ca });
+    const files = writePemFiles(t, { ...authority.issue(), ca });
     const flags = ["--tls-cert", files.cert, "--tls-key", files.key, "--tls-ca", files.ca];
     const server = await ServerProcess.start(join(dirname(files.cert), "data"), flags);
     const logged = server.logged("TLS connection from ");
@@ -297,7 +297,7 @@ test("clients without the right certificate are refused, and logged with a reaso
 });
 
 test("unusable certificate files fail the startup with status 2", async (t) => {
-  const files = writeFiles(t, { ...authority.issue(), other: authority.issue().key });
+  const files = writePemFiles(t, { ...authority.issue(), other: authority.issue().key });
   const directory = join(dirname(files.cert), "data");
   const start = (cert: string, key: string) => {
     return runCommand(["serve", "--data-dir", directory, "--tls-cert", cert, "--tls-key", key]);

@@ -11,7 +11,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import type { handleUnaryCall } from "@grpc/grpc-js";
-import { caller } from "../support/recorded-spans.ts";
+import { exampleTraceContext } from "../support/recorded-spans.ts";
 import { RespConnection } from "../support/resp-connection.ts";
 import { ServerProcess } from "../support/server-process.ts";
 
@@ -73,7 +73,7 @@ async function serve(t: TestContext, variables: Record<string, string>): Promise
 async function publish(server: ServerProcess): Promise<void> {
   const answer = await fetch(server.url("/api/v1/topics/t/events"), {
     method: "POST",
-    headers: { "content-type": "application/json", traceparent: caller.traceparent },
+    headers: { "content-type": "application/json", traceparent: exampleTraceContext.traceparent },
     body: JSON.stringify({ id: "a", delayMs: 0, payload: "x" }),
   });
   assert.ok(answer.ok, await answer.text());
@@ -98,7 +98,9 @@ for (const protocol of ["http/protobuf", "http/json", "grpc"]) {
     const [{ path, key, body } = assert.fail(stderr), ...others] = exports;
     assert.deepEqual([key, others], ["k1", []]);
     assert.match(path ?? "", /^\/v1\/traces$|\/Export$/);
-    assert.ok(body.includes(caller.traceId, 0, protocol === "http/json" ? "utf8" : "hex"));
+    assert.ok(
+      body.includes(exampleTraceContext.traceId, 0, protocol === "http/json" ? "utf8" : "hex"),
+    );
     const names = ["POST /api/v1/topics/{topic}/events", "log append", "log sync"];
     for (const text of [...names, "orders-db", "staging"]) assert.ok(body.includes(text), text);
     assert.ok(!body.includes("/health"));

@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { sendNodeRequest } from "../../src/cluster/node-request.ts";
 import { NatsPeers } from "../../src/cluster/nats-peers.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
-import { patient, steadyFlags } from "../support/cluster-deadlines.ts";
+import { longTimeoutOptions, longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
@@ -13,8 +13,10 @@ import { ServerCluster } from "../support/server-cluster.ts";
 test("a leader hands over on request and becomes a follower", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const cluster = await ServerCluster.start(await openNatsAccount(program), { flags: steadyFlags });
-  const connection = await connectNats(cluster.nats.addresses, patient);
+  const cluster = await ServerCluster.start(await openNatsAccount(program), {
+    flags: longLeaseFlags,
+  });
+  const connection = await connectNats(cluster.nats.addresses, longTimeoutOptions);
   t.after(async () => {
     await connection.close();
     await cluster.close();
@@ -23,7 +25,7 @@ test("a leader hands over on request and becomes a follower", async (t) => {
   const toLeader = await leader.connect();
   await toLeader.check("SET k v", "+OK\r\n");
   const next = must(cluster.nodes.find((node) => node !== leader));
-  const peers = new NatsPeers(connection, { ...patient, shard: "0", node: "test" });
+  const peers = new NatsPeers(connection, { ...longTimeoutOptions, shard: "0", node: "test" });
   const name = await sendNodeRequest(peers, leader.name, { kind: "transfer", to: next.name });
   assert.equal(name, next.name);
   assert.equal(await cluster.leader(leader), next);

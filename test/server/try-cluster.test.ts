@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { natsVersion } from "../../src/cli/cluster/local-brokers.ts";
 import { reservePortRange } from "../../src/cli/cluster/own-port.ts";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";
-import { steadyEnvironment } from "../support/cluster-deadlines.ts";
+import { longLeaseEnvironment } from "../support/cluster-deadlines.ts";
 import { requireServer } from "../support/real-server.ts";
 import { runCommand } from "../support/server-process.ts";
 import { simulatedPlatform } from "../support/simulated-platform.ts";
@@ -32,7 +32,7 @@ test("cronosdb cluster try runs three nodes, until it is interrupted", async (t)
   const platform = process.platform === "linux" ? simulatedPlatform("darwin") : {};
   const child = spawn(process.execPath, args, {
     stdio: ["ignore", "pipe", "inherit"],
-    env: { ...process.env, ...steadyEnvironment, ...platform },
+    env: { ...process.env, ...longLeaseEnvironment, ...platform },
   });
   const exit = once(child, "exit");
   // Use SIGTERM: the servers have their own process groups, so the command must stop them.

@@ -12,8 +12,8 @@ import assert from "node:assert/strict";
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
 import type { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { sleep } from "../../src/ports/sleep.ts";
-import { closed } from "../support/pipe-client.ts";
-import type { Answer, PipeClient } from "../support/pipe-client.ts";
+import { closedReply } from "../support/pipe-client.ts";
+import type { DecodedReply, PipeClient } from "../support/pipe-client.ts";
 
 const accounts = Array.from({ length: 12 }, (_, n) => `account:${n}`);
 
@@ -135,20 +135,20 @@ export class Bank {
   }
 }
 
-export function isError(answer: Answer): boolean {
+export function isError(answer: DecodedReply): boolean {
   return typeof answer === "string" && /^-[A-Za-z]/.test(answer);
 }
 
-export function outcomeOf(answer: Answer): Transfer["outcome"] {
-  if (answer === closed) return "unknown";
+export function outcomeOf(answer: DecodedReply): Transfer["outcome"] {
+  if (answer === closedReply) return "unknown";
   return answer === undefined || isError(answer) ? "refused" : "done";
 }
 
-function numbersOf(answer: Answer): number[] {
+function numbersOf(answer: DecodedReply): number[] {
   return Array.isArray(answer) ? answer.map((each) => Number(each ?? 0)) : [];
 }
 
-export async function checkBooks(all: BankWorld, { transfers, counts }: Bank): Promise<void> {
+export async function checkBalances(all: BankWorld, { transfers, counts }: Bank): Promise<void> {
   const client = all.connect(1);
   const read = async (keys: readonly string[]): Promise<number[]> => {
     const answer = await all.until(client.call(["MGET", ...keys]));

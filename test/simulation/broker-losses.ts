@@ -13,10 +13,10 @@ import { openSegmentLog } from "../../src/log/segments/segment-log.ts";
 import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
 import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 import type { SimulatedStream } from "../support/simulated-stream.ts";
-import { ordinary } from "./cluster-world.ts";
+import { healthyNetworkFaults } from "./cluster-world.ts";
 import type { ClusterWorld, Machine } from "./cluster-world.ts";
 import { LogVersions } from "./log-versions.ts";
-import type { Version } from "./log-versions.ts";
+import type { LogVersion } from "./log-versions.ts";
 
 /** The operator rebuilds the cluster after no node has had usable rows for this long. */
 const OPERATOR_MS = 3_000;
@@ -107,13 +107,13 @@ export class BrokerLosses {
   /**
    * Like `cluster rebuild`, starts an empty log after the node's rows and moves it to the stream.
    */
-  async #moveLog({ name: node }: Machine, { index }: Version) {
+  async #moveLog({ name: node }: Machine, { index }: LogVersion) {
     const { time: clock, random, log, leases } = this.#world;
     const disk = new SimulatedDisk(random);
     const before = { index, chain: 0, time: clock.now(), epoch: epoch(0) };
     await beginLog(disk, { directory: "/records", before, random });
     const own = await openSegmentLog("/records", { disk, clock, random });
-    const options = { clock, random, faults: ordinary };
+    const options = { clock, random, faults: healthyNetworkFaults };
     const streams = { stream: log.connect(options), leases: leases.connect(options) };
     await moveLogToCluster({ ...streams, own, node, clock, random });
     const mark = { index: own.head, crc: await own.crcBefore(logIndex(own.head + 1)) };

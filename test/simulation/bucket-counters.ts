@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { sleep } from "../../src/ports/sleep.ts";
-import type { Answer } from "../support/pipe-client.ts";
+import type { DecodedReply } from "../support/pipe-client.ts";
 import type { ShardedCluster } from "../support/sharded-cluster.ts";
 
 const DOCUMENTS = 8;
@@ -60,7 +60,7 @@ export class BucketCounters {
   }
 
   /** Runs commands in this workload's private namespace and returns the last reply. */
-  async #ask(commands: readonly (string | string[])[]): Promise<Answer> {
+  async #ask(commands: readonly (string | string[])[]): Promise<DecodedReply> {
     const client = this.#all.connect(this.#all.random.below(this.#all.doors));
     try {
       const used = await client.pipeline(...opening);
@@ -71,6 +71,6 @@ export class BucketCounters {
   }
 }
 
-function isError(answer: Answer): boolean {
+function isError(answer: DecodedReply): boolean {
   return typeof answer === "string" && answer.startsWith("-");
 }

@@ -8,7 +8,7 @@ import type { TestContext } from "node:test";
 import type { ReadView, Row } from "../../src/store/base-tree.ts";
 import { LayeredView } from "../../src/store/layered-view.ts";
 import { EngineFixture } from "../support/engine-fixture.ts";
-import { age, modelOf } from "../support/old-ids.ts";
+import { ageDedupIndex, eventsModelOf } from "../support/old-ids.ts";
 import { until } from "../support/until.ts";
 
 const topic = "t";
@@ -27,7 +27,7 @@ async function publish(db: EngineFixture, count: number, dueOf: (k: number) => n
 }
 
 function groupIn(db: EngineFixture) {
-  const { catalog, groups } = modelOf(db);
+  const { catalog, groups } = eventsModelOf(db);
   const at = groups.get(catalog.get(topic), "g").partitions.get(0);
   assert.ok(at);
   return at;
@@ -100,7 +100,7 @@ async function costs(t: TestContext, prepare: Prepare, count: number) {
   const reads = new Map<string, number>();
   let next = count - 1;
   for (const when of ["young", "old"]) {
-    if (when === "old") await age(db, 8 * day).then(() => db.restart());
+    if (when === "old") await ageDedupIndex(db, 8 * day).then(() => db.restart());
     for (const [name, operation] of Object.entries(operations)) {
       const ids = { known: `e${next}`, unknown: `none${next}` };
       next -= 5;
@@ -128,7 +128,7 @@ for (const [state, prepare] of Object.entries(states)) {
     const db = await prepared(t, prepare, 2500);
     const perTurn = [0];
     // Each cancelled event leaves one note row.
-    t.mock.method(modelOf(db).history, "note", () => perTurn.push((perTurn.pop() ?? 0) + 1));
+    t.mock.method(eventsModelOf(db).history, "note", () => perTurn.push((perTurn.pop() ?? 0) + 1));
     let cancelled: number | undefined;
     const done = db.events.cancel({ topic, meta }).then((count) => (cancelled = count));
     await until(() => perTurn.push(0) > 0 && cancelled !== undefined, { everyTurn: true });

@@ -21,7 +21,7 @@ import type { ClusterWorld, Machine } from "./cluster-world.ts";
 const keys = ["a", "b", "c"];
 const topic = "due";
 /** The only errors that a call may fail with during a failover. */
-const excusable: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+const transientErrorCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "UNAVAILABLE",
   "READ_ONLY",
   "CLOSED",
@@ -226,7 +226,7 @@ export class ClusterClients {
     this.#guard(() => {
       // A leader from before the loss reports its missing records as corruption.
       if (isCronosError(error, "CORRUPTION") && !this.#isTrusted(engine)) return;
-      if (!isCronosError(error) || !excusable.has(error.code)) throw error;
+      if (!isCronosError(error) || !transientErrorCodes.has(error.code)) throw error;
     });
   }
 

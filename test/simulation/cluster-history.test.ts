@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { replayable, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, seeds } from "../support/torture.ts";
 import { ClusterWorld } from "./cluster-world.ts";
 import type { Machine } from "./cluster-world.ts";
 
@@ -118,7 +118,7 @@ test("nodes that are killed have all but the last seconds on disk", async () => 
 
 test("whatever the servers lose, nodes that serve have the same rows", async () => {
   for (const seed of seeds(8, 200)) {
-    await replayable(seed, async () => {
+    await reportSeedOnFailure(seed, async () => {
       const { world, behind, ahead, ends } = await beforeLoss(seed);
       const { random, log, leases } = world;
       const killed = ahead.filter(() => random.below(2) === 0);

@@ -1,7 +1,7 @@
 /** Runs random failure sequences on a simulated cluster. See cluster-program.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { replayable, seeds, testSeed } from "../support/torture.ts";
+import { reportSeedOnFailure, seeds, testSeed } from "../support/torture.ts";
 import { ClusterProgram } from "./cluster-program.ts";
 
 function run(seed: number, losesData: boolean): Promise<string> {
@@ -10,7 +10,7 @@ function run(seed: number, losesData: boolean): Promise<string> {
 
 test("a cluster keeps its promises whatever happens to its nodes", async (t) => {
   for (const seed of seeds(6, 200)) {
-    const counts = await replayable(seed, () => run(seed, false));
+    const counts = await reportSeedOnFailure(seed, () => run(seed, false));
     t.diagnostic(`seed ${seed}: ${counts}`);
   }
 });
@@ -20,7 +20,7 @@ const countsWithLosses = new Map<number, string>();
 
 test("a cluster has one history whatever its brokers lose", async (t) => {
   for (const seed of seeds(3, 200)) {
-    const counts = await replayable(seed, () => run(seed, true));
+    const counts = await reportSeedOnFailure(seed, () => run(seed, true));
     countsWithLosses.set(seed, counts);
     t.diagnostic(`seed ${seed}: ${counts}`);
   }

@@ -22,11 +22,15 @@ import { noFaults, SimulatedStream } from "../support/simulated-stream.ts";
 import type { SimulatedStreamConnection, StreamFaults } from "../support/simulated-stream.ts";
 
 /** A healthy network, which delays messages but loses none. Feeds occasionally stall. */
-export const ordinary: StreamFaults = { ...noFaults, delayMsMax: 8, stalledFeed: 0.002 };
+export const healthyNetworkFaults: StreamFaults = {
+  ...noFaults,
+  delayMsMax: 8,
+  stalledFeed: 0.002,
+};
 /** A full partition, in which all messages are lost and all reads fail. */
 const cutOff: StreamFaults = { ...noFaults, lostMessage: 1, noAnswerToRead: 1 };
 /** A one-way partition, in which messages are stored but their acknowledgements are lost. */
-const unanswered: StreamFaults = { ...ordinary, lostAnswer: 1, noAnswerToRead: 1 };
+const unanswered: StreamFaults = { ...healthyNetworkFaults, lostAnswer: 1, noAnswerToRead: 1 };
 
 /** The kinds of partial network failure, named after the part that still works. */
 export const partialNetworks = ["sends", "receives", "reaches nodes", "reaches streams"] as const;
@@ -84,7 +88,7 @@ export class Machine {
     this.clock = clock;
     this.refusesClients = false;
     this.lossesAtStart = this.#world.lossCount;
-    const faults = ordinary;
+    const faults = healthyNetworkFaults;
     this.#connections = [log, leases].map((stream) => stream.connect({ clock, random, faults }));
     const [toLog, toLeases] = this.#connections as [
       SimulatedStreamConnection,
@@ -183,7 +187,7 @@ export class Machine {
 
   /** Sets whether the machine can reach the log and lease streams. */
   set hasServers(hasServers: boolean) {
-    this.faults = hasServers ? ordinary : cutOff;
+    this.faults = hasServers ? healthyNetworkFaults : cutOff;
   }
 
   set isCutOff(isCutOff: boolean) {
@@ -198,7 +202,8 @@ export class Machine {
     if (part === "receives" || part === "reaches streams") cannotSend.add(this.name);
     if (part === "sends" || part === "reaches streams") cannotReceive.add(this.name);
     // A stream only answers requests, so a machine that cannot send receives nothing from it.
-    this.faults = part === "reaches streams" ? ordinary : part === "sends" ? unanswered : cutOff;
+    this.faults =
+      part === "reaches streams" ? healthyNetworkFaults : part === "sends" ? unanswered : cutOff;
     return () => {
       cannotSend.delete(this.name);
       cannotReceive.delete(this.name);

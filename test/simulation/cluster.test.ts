@@ -6,7 +6,7 @@ import { isCronosError } from "../../src/base/errors.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { decodeRecord } from "../../src/log/record.ts";
 import type { SimulatedStream } from "../support/simulated-stream.ts";
-import { ClusterWorld, ordinary } from "./cluster-world.ts";
+import { ClusterWorld, healthyNetworkFaults } from "./cluster-world.ts";
 import type { Machine } from "./cluster-world.ts";
 
 const notLeading = (error: unknown): boolean => isCronosError(error, "UNAVAILABLE");
@@ -200,7 +200,8 @@ test("a leader fails its calls during a long NATS outage, and leads again afterw
 test("any node can request a leadership transfer, and requests in flight complete", async () => {
   const world = await ClusterWorld.start();
   // A follower whose feed stalls at the wrong moment rightly refuses to take over.
-  for (const machine of world.machines) machine.faults = { ...ordinary, stalledFeed: 0 };
+  for (const machine of world.machines)
+    machine.faults = { ...healthyNetworkFaults, stalledFeed: 0 };
   let written = 0;
   const writer = { isStopped: false };
   const write = async (engine: Engine): Promise<void> => {

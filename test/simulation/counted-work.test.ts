@@ -9,9 +9,9 @@ import type { EncodedDelivery } from "../../src/engine/events/encoded-events.ts"
 import type { Engine } from "../../src/engine/engine.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { incrementString } from "../../src/models/keys/strings.ts";
-import { quiet } from "../support/engine-fixture.ts";
+import { waitForIdle } from "../support/engine-fixture.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 
 const topic = "t";
 const group = "g";
@@ -48,12 +48,12 @@ class CountedWork {
 
   async open(): Promise<void> {
     this.#db = await this.node.open();
-    await quiet();
+    await waitForIdle();
   }
 
   async advance(ms: number): Promise<void> {
     await this.node.clock.advance(ms);
-    await quiet();
+    await waitForIdle();
   }
 
   async publish(count: number): Promise<void> {
@@ -171,7 +171,7 @@ const inSession: Count = async (db, { id, deliveryId }) => {
   for (const key of [id, "all"]) {
     session.write((tx) => incrementString(tx, session.keys(), { key, by: 1n }));
   }
-  await quiet(1);
+  await waitForIdle(1);
   await transaction?.commit();
 };
 
@@ -215,5 +215,5 @@ async function run(seed: number): Promise<void> {
 }
 
 test("the writes of a transaction that acknowledges an event are applied exactly once", async () => {
-  for (const seed of seeds(10, 500)) await replayable(seed, () => run(seed));
+  for (const seed of seeds(10, 500)) await reportSeedOnFailure(seed, () => run(seed));
 });

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { sleep } from "../../src/ports/sleep.ts";
-import { closed } from "../support/pipe-client.ts";
+import { closedReply } from "../support/pipe-client.ts";
 import type { PipeClient } from "../support/pipe-client.ts";
 import type { BankWorld } from "./bank.ts";
 
@@ -31,7 +31,7 @@ const listAll = `
   table.sort(all)
   return all`;
 
-export class Couriers {
+export class CollectionMoveWorkload {
   audits = 0;
   isOver = false;
   readonly #all: BankWorld;
@@ -58,7 +58,7 @@ export class Couriers {
   /** Asserts that each parcel exists once. Returns false if the database was unavailable. */
   async audit(client: PipeClient): Promise<boolean> {
     const answer = await client.call(["EVAL_RO", listAll, "0"]);
-    if (answer === closed || String(answer).startsWith("-TRYAGAIN")) return false;
+    if (answer === closedReply || String(answer).startsWith("-TRYAGAIN")) return false;
     assert.deepEqual(answer, parcels);
     this.audits++;
     return true;

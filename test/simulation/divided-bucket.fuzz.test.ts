@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { mongoCommander } from "../support/mongo-fixture.ts";
+import { mongoCommandRunner } from "../support/mongo-fixture.ts";
 import { BucketShards } from "../support/spread-buckets.ts";
-import type { Plain } from "../support/spread-buckets.ts";
+import type { PlainDocument } from "../support/spread-buckets.ts";
 import { seeds } from "../support/torture.ts";
 
 const STEPS = 250;
@@ -14,7 +14,7 @@ const byId = { $sort: { _id: 1 } };
 const sums = { n: { $sum: "$n" }, mean: { $avg: "$n" }, top: { $max: "$tags" } };
 const graph = { from: "c", startWith: "$k", connectFromField: "n", connectToField: "_id" };
 const joinedIds = { $set: { joined: { $sortArray: { input: "$joined._id", sortBy: 1 } } } };
-const pipelines: readonly Plain[][] = [
+const pipelines: readonly PlainDocument[][] = [
   [{ $group: { _id: "$k", ...sums } }, byId],
   [{ $unwind: "$tags" }, { $sortByCount: "$tags" }, byId],
   [byId, { $group: { _id: "$n", ids: { $push: "$_id" } } }, byId],
@@ -27,7 +27,7 @@ const pipelines: readonly Plain[][] = [
   [{ $project: { n: 1 } }, { $merge: "merged" }],
 ];
 
-function randomCommand(random: SeededRandom): Plain {
+function randomCommand(random: SeededRandom): PlainDocument {
   const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;
   const small = () => random.below(8);
   const flag = () => random.below(2) === 0;
@@ -45,7 +45,7 @@ function randomCommand(random: SeededRandom): Plain {
   const projection = pick([{}, { n: 1 }, { _id: 0, k: 1 }]);
   const newKey = pick([{ $set: { k: small() } }, { k: small(), n: 0 }]);
   const pipeline = [{ $match: q }, ...pick(pipelines)];
-  return pick<Plain>([
+  return pick<PlainDocument>([
     { insert: bucket, documents },
     { insert: bucket, documents, ordered: false },
     {
@@ -63,7 +63,7 @@ function randomCommand(random: SeededRandom): Plain {
     { distinct: source, key: field, query: q },
     { aggregate: source, pipeline, cursor: { batchSize: 1_000 } },
     { aggregate: bucket, pipeline, cursor: { batchSize: 1_000 } },
-    pick<Plain>([
+    pick<PlainDocument>([
       { createIndexes: bucket, indexes: [{ key: { [field]: 1 }, name: field }] },
       { dropIndexes: bucket, index: field },
       { validate: bucket },
@@ -72,16 +72,16 @@ function randomCommand(random: SeededRandom): Plain {
   ]);
 }
 
-function comparable(answer: Plain): Plain {
+function comparable(answer: PlainDocument): PlainDocument {
   return { ...answer, $clusterTime: 0, operationTime: 0, uuid: 0 };
 }
 
 for (const seed of seeds(2, 40)) {
   test(`buckets on three shards behave as on one, seed ${seed}`, async (t) => {
-    const one = await mongoCommander(t);
+    const one = await mongoCommandRunner(t);
     const db = await BucketShards.start(t, { seed });
     const random = new SeededRandom(seed);
-    const compare = async (command: Plain): Promise<void> => {
+    const compare = async (command: PlainDocument): Promise<void> => {
       const expected = comparable(await one({ ...command, $db: "global" }));
       const got = comparable(await db.ask(command, random.below(3)));
       assert.deepEqual({ command, ...got }, { command, ...expected });

@@ -10,7 +10,7 @@ import type { ScopedEvents } from "../../src/engine/events/events-service.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { TopicShards } from "../support/spread-topics.ts";
-import { replayable, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, seeds } from "../support/torture.ts";
 
 const STEPS = 120;
 const PARTITIONS = 5;
@@ -155,5 +155,5 @@ async function run(t: TestContext, seed: number): Promise<void> {
 
 for (const seed of seeds(2, 30)) {
   test(`a divided topic behaves like an undivided one, seed ${seed}`, (t) =>
-    replayable(seed, () => run(t, seed)));
+    reportSeedOnFailure(seed, () => run(t, seed)));
 }

@@ -25,7 +25,7 @@ interface Options {
 
 const RECONNECT_MS = 300;
 
-export class ForeignConsumer {
+export class ThirdPartyConsumer {
   readonly #options: Options;
   readonly #handler: Handler;
   readonly #acks: RemoteAcks;

@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { Engine } from "../../src/engine/engine.ts";
-import { numbered } from "../support/documents-database.ts";
-import { documentOf, encoded } from "../support/documents-fixture.ts";
+import { numberedDocuments } from "../support/documents-database.ts";
+import { documentOf, encodeObject } from "../support/documents-fixture.ts";
 import { Inbox } from "../support/engine-fixture.ts";
 import { serveResp } from "../support/resp-database.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";
@@ -241,8 +241,8 @@ test("createIndexes() fails when the disk fills up, and a background build pause
   const db = await node.open();
   const { documents } = db;
   const session = db.openSession();
-  const rows = numbered(3_000, (id) => ({ a: `${id}`.repeat(20), b: `${id}`.repeat(20) }));
-  await documents.insert(session.context, { bucket: "b", documents: rows.map(encoded) });
+  const rows = numberedDocuments(3_000, (id) => ({ a: `${id}`.repeat(20), b: `${id}`.repeat(20) }));
+  await documents.insert(session.context, { bucket: "b", documents: rows.map(encodeObject) });
   await session.settled();
   const states = (): string => {
     return documents

@@ -11,7 +11,7 @@
 import assert from "node:assert/strict";
 import type { BrokerLosses } from "./broker-losses.ts";
 import type { ClusterWorld, Machine } from "./cluster-world.ts";
-import type { Version } from "./log-versions.ts";
+import type { LogVersion } from "./log-versions.ts";
 
 /** The time allowed to detect a loss. A leader waits 20 s for a lagging broker, a follower 10 s. */
 const NOTICE_MS_MAX = 25_000;
@@ -21,7 +21,7 @@ const SAMPLE_MS = 1_000;
 interface Served {
   /** The object that serves the rows: the engine on a leader, or the node on a follower. */
   readonly by: object;
-  readonly version: Version;
+  readonly version: LogVersion;
   /** The monotonic time of the last check, in milliseconds. */
   readonly checkedAt: number;
   /** The time since which the node has served lost records although it could detect the loss. */
@@ -31,7 +31,7 @@ interface Served {
 /** A disk with lost records, and the number of times its machine had set rows aside until then. */
 interface LostOnDisk {
   readonly disk: object;
-  readonly mark: Pick<Version, "index" | "crc">;
+  readonly mark: Pick<LogVersion, "index" | "crc">;
   readonly asideCount: number;
 }
 
@@ -107,7 +107,7 @@ export class HistoryChecker {
     this.#lostOnDisk.set(machine, { disk, mark, asideCount });
   }
 
-  #checkSetAside(machine: Machine, served: Version): void {
+  #checkSetAside(machine: Machine, served: LogVersion): void {
     const lost = this.#lostOnDisk.get(machine);
     this.#lostOnDisk.delete(machine);
     // A writer may have sent the lost record again, or a rebuild has brought it back.

@@ -9,9 +9,9 @@ import { defineJob, defineWorkflow, PermanentError } from "../../src/index.ts";
 import type { Database, EventWorker } from "../../src/index.ts";
 import { libraryDatabase } from "../../src/jobs/with-jobs.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { EngineFixture, quiet } from "../support/engine-fixture.ts";
-import { quietly } from "../support/library-database.ts";
-import { replayable, seeds } from "../support/torture.ts";
+import { EngineFixture, waitForIdle } from "../support/engine-fixture.ts";
+import { ignoreFailures } from "../support/library-database.ts";
+import { reportSeedOnFailure, seeds } from "../support/torture.ts";
 
 const RUNS = 6;
 const SIGNALS = 3;
@@ -29,11 +29,15 @@ const order = defineWorkflow<string, unknown[]>("order", async (flow, id) => {
   const effect = (name: string) => {
     return flow.transact(name, async (tx) => {
       await tx.bucket("effects").insertOne({ id: `${id}/${name}` });
-      await quiet(2);
+      await waitForIdle(2);
     });
   };
   await effect("first");
-  await Promise.all([flow.step("call", () => quiet(5)), flow.sleep("nap", 700), effect("beside")]);
+  await Promise.all([
+    flow.step("call", () => waitForIdle(5)),
+    flow.sleep("nap", 700),
+    effect("beside"),
+  ]);
   const signals: unknown[] = [];
   for (const n of range(SIGNALS)) signals.push(await flow.waitFor("paid", { name: `paid-${n}` }));
   await flow.child("ship", ship, `${id}/child`);
@@ -46,12 +50,12 @@ const join = defineJob<string>("join", { retry });
 const fates = ["done", "flaky", "dead", "done", "cancelled", "flaky", "dead"];
 
 function startWorkers(db: Database): EventWorker[] {
-  const options = { ...quietly, concurrency: 3 };
+  const options = { ...ignoreFailures, concurrency: 3 };
   return [
     db.workflows.work(order, options),
     db.workflows.work(ship, options),
     db.jobs.work(part, options, async (fate, { attempt }) => {
-      await quiet(3);
+      await waitForIdle(3);
       if (fate === "dead") throw new PermanentError("Bad input");
       if (fate === "flaky" && attempt < 3) throw new Error("Try again");
       return 1;
@@ -153,7 +157,7 @@ async function simulate(t: TestContext, seed: number): Promise<void> {
   };
   const loseWrites = async (): Promise<void> => {
     fixture.log.hold();
-    await quiet(3);
+    await waitForIdle(3);
     await killServer();
   };
   const faults = [killServer, loseWrites, killWorker, killWorker, () => fixture.failAppend()];
@@ -164,7 +168,7 @@ async function simulate(t: TestContext, seed: number): Promise<void> {
     const isFaulty = round < FAULTY_ROUNDS;
     await fixture.clock.advance(isFaulty ? random.below(1000) : 5000);
     for (const client of clients) if (random.below(isFaulty ? 10 : 1) === 0) client.step(db);
-    await quiet(random.below(15));
+    await waitForIdle(random.below(15));
     if (isFaulty) await faults[random.below(faults.length * 4)]?.();
   }
   fixture.log.failNext(undefined);
@@ -192,5 +196,5 @@ async function check(db: Database, runIds: string[], batchIds: string[]): Promis
 }
 
 test("transact steps and joins take effect exactly once, and no signal is lost", async (t) => {
-  for (const seed of seeds(4, 300)) await replayable(seed, () => simulate(t, seed));
+  for (const seed of seeds(4, 300)) await reportSeedOnFailure(seed, () => simulate(t, seed));
 });

@@ -9,8 +9,13 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { mongoCodes } from "../../src/mql/mql-error.ts";
 import { sleep, awaitWithTimeout } from "../../src/ports/sleep.ts";
-import { batchOf, BucketShards, cursorIdOf, retryable } from "../support/spread-buckets.ts";
-import type { Plain } from "../support/spread-buckets.ts";
+import {
+  cursorBatchOf,
+  BucketShards,
+  cursorIdOf,
+  retryableWriteFields,
+} from "../support/spread-buckets.ts";
+import type { PlainDocument } from "../support/spread-buckets.ts";
 import { rounds, seeds } from "../support/torture.ts";
 import { ShardFaults } from "./shard-faults.ts";
 import { SimulatedDriver } from "./simulated-driver.ts";
@@ -20,7 +25,7 @@ const CALM_MS = 700;
 const ids = [0, 1, 2, 3];
 
 /** Returns the fields of the session's next retryable write or transaction. */
-type NextWrite = () => Plain;
+type NextWrite = () => PlainDocument;
 
 class Clients {
   isOver = false;
@@ -45,7 +50,7 @@ class Clients {
     let number = 0;
     while (!this.isOver) {
       await sleep(time, 1 + random.below(pauseMsMax));
-      await step(() => retryable(session, ++number));
+      await step(() => retryableWriteFields(session, ++number));
     }
   }
 
@@ -82,7 +87,7 @@ class Clients {
   async read(): Promise<void> {
     const _id = this.#pick(ids);
     const cursor = { batchSize: this.#pick([0, 2, 100]) };
-    const [command, expected] = this.#pick<[Plain, unknown]>([
+    const [command, expected] = this.#pick<[PlainDocument, unknown]>([
       [{ find: "items", filter: { _id } }, [_id]],
       [{ find: "items", filter: { name: _id }, limit: 1 }, [_id]],
       [{ find: "items", sort: { name: 1 }, ...cursor }, ids],
@@ -98,8 +103,11 @@ class Clients {
 
   async lock(next: NextWrite): Promise<void> {
     const keys = this.#keys();
-    const upsert = (q: Plain, u: Plain) => ({ update: "locks", updates: [{ q, u, upsert: true }] });
-    const command = this.#pick<Plain>([
+    const upsert = (q: PlainDocument, u: PlainDocument) => ({
+      update: "locks",
+      updates: [{ q, u, upsert: true }],
+    });
+    const command = this.#pick<PlainDocument>([
       { insert: "locks", documents: [{ _id: 0, ...keys }] },
       upsert({ _id: 0, free: true }, { $set: { free: false, ...keys } }),
       upsert({ _id: 0, free: true, ...keys }, keys),
@@ -130,7 +138,7 @@ class Clients {
     );
   }
 
-  async #increment(next: NextWrite, change: Plain): Promise<void> {
+  async #increment(next: NextWrite, change: PlainDocument): Promise<void> {
     const _id = this.#pick(ids);
     const q = this.#pick([{ _id }, { name: _id }]);
     const u = { ...change, $inc: { n: 1, version: 1 } };
@@ -139,13 +147,13 @@ class Clients {
     this.increments[_id] = must(this.increments[_id]) + 1;
   }
 
-  async #writeOne(command: Plain, next: NextWrite): Promise<void> {
+  async #writeOne(command: PlainDocument, next: NextWrite): Promise<void> {
     const answer = await this.#driver.retried({ ...command, ...next() });
     assert.deepEqual({ command, n: answer["upserted"] ?? outcomeOf(answer) }, { command, n: 1 });
   }
 
   /** Returns undefined if the transaction was aborted by a conflict or a fault. */
-  async #transact(command: Plain, next: NextWrite): Promise<Plain | undefined> {
+  async #transact(command: PlainDocument, next: NextWrite): Promise<PlainDocument | undefined> {
     const inside = { ...next(), autocommit: false };
     const answer = await this.#driver.send({ ...command, ...inside, startTransaction: true });
     if (answer["writeErrors"] !== undefined) return answer;
@@ -156,18 +164,18 @@ class Clients {
   }
 
   /** Returns undefined if a fault has ended the read. */
-  async #resultOf(command: Plain): Promise<unknown> {
+  async #resultOf(command: PlainDocument): Promise<unknown> {
     const found: unknown[] = [];
     let answer = await this.#driver.send(command);
     while (answer["cursor"] !== undefined) {
-      found.push(...batchOf(answer).map(({ _id }) => _id));
+      found.push(...cursorBatchOf(answer).map(({ _id }) => _id));
       if (cursorIdOf(answer) === 0n) return found;
       answer = await this.#driver.send({ getMore: cursorIdOf(answer), collection: "items" });
     }
     return answer["n"] ?? answer["values"];
   }
 
-  #keys(): Plain {
+  #keys(): PlainDocument {
     const { random } = this.#db.all;
     return { j: random.below(100), k: random.below(100) };
   }
@@ -178,29 +186,36 @@ class Clients {
 }
 
 /** The number of documents that a write has matched, or its error. */
-function outcomeOf(answer: Plain): unknown {
-  const [failure = answer] = (answer["writeErrors"] ?? []) as Plain[];
+function outcomeOf(answer: PlainDocument): unknown {
+  const [failure = answer] = (answer["writeErrors"] ?? []) as PlainDocument[];
   if (failure["code"] === mongoCodes.DuplicateKey) return failure["code"];
   return failure["errmsg"] ?? answer["n"];
 }
 
 /** Returns a function that reads all change events from now on. */
-async function watch(db: BucketShards, collection: string): Promise<() => Promise<Plain[]>> {
-  const open = ($changeStream: Plain) => {
+async function watch(
+  db: BucketShards,
+  collection: string,
+): Promise<() => Promise<PlainDocument[]>> {
+  const open = ($changeStream: PlainDocument) => {
     return db.run({ aggregate: collection, pipeline: [{ $changeStream }], cursor: {} });
   };
-  const resumeAfter = ((await open({}))["cursor"] as Plain)["postBatchResumeToken"];
+  const resumeAfter = ((await open({}))["cursor"] as PlainDocument)["postBatchResumeToken"];
   return async () => {
-    const events: Plain[] = [];
-    for (let answer = await open({ resumeAfter }); batchOf(answer).length > 0;) {
-      events.push(...batchOf(answer));
+    const events: PlainDocument[] = [];
+    for (let answer = await open({ resumeAfter }); cursorBatchOf(answer).length > 0;) {
+      events.push(...cursorBatchOf(answer));
       answer = await db.run({ getMore: cursorIdOf(answer), collection, maxTimeMS: 1 });
     }
     return events;
   };
 }
 
-function checkItems(clients: Clients, items: readonly Plain[], events: readonly Plain[]): void {
+function checkItems(
+  clients: Clients,
+  items: readonly PlainDocument[],
+  events: readonly PlainDocument[],
+): void {
   const { sent, acknowledged } = clients.sweeps;
   assert.deepEqual(
     items.map(({ n = 0 }) => n),
@@ -209,8 +224,13 @@ function checkItems(clients: Clients, items: readonly Plain[], events: readonly 
   for (const { _id, swept = 0, version = 0 } of items) {
     assert.ok(Number(swept) >= acknowledged && Number(swept) <= sent);
     const versions = events
-      .filter(({ documentKey }) => (documentKey as Plain)["_id"] === _id)
-      .map((event) => ((event["updateDescription"] as Plain)["updatedFields"] as Plain)["version"]);
+      .filter(({ documentKey }) => (documentKey as PlainDocument)["_id"] === _id)
+      .map(
+        (event) =>
+          ((event["updateDescription"] as PlainDocument)["updatedFields"] as PlainDocument)[
+            "version"
+          ],
+      );
     assert.deepEqual(
       versions,
       Array.from({ length: Number(version) }, (_, at) => at + 1),

@@ -5,9 +5,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { quiet } from "../support/engine-fixture.ts";
-import type { EngineFixture, Inbox, Received } from "../support/engine-fixture.ts";
-import { ofGroup, ordered, publishKeyed, startOrdered } from "../support/ordered-group.ts";
+import { waitForIdle } from "../support/engine-fixture.ts";
+import type { EngineFixture, Inbox, ReceivedEvent } from "../support/engine-fixture.ts";
+import {
+  groupSelector,
+  orderedLimits,
+  publishKeyed,
+  startOrdered,
+} from "../support/ordered-group.ts";
 import { rounds, seeds } from "../support/torture.ts";
 
 const ignore = (): void => {};
@@ -22,7 +27,7 @@ class World {
   readonly #ended = new Set<string>();
   readonly #lastStarted = new Map<string, number>();
   /** Unsettled deliveries. They are kept across timeouts and kills, so some are settled late. */
-  readonly #unanswered: Received[] = [];
+  readonly #unanswered: ReceivedEvent[] = [];
   readonly #violations: string[] = [];
   #inboxes: Inbox[] = [];
 
@@ -47,14 +52,14 @@ class World {
       () => this.publish(1 + this.#random.below(6)),
       () => db.advance(this.#random.below(1500)),
       () => db.advance(this.#random.below(7000)),
-      () => db.events.limitGroup("g", "t", ordered),
+      () => db.events.limitGroup("g", "t", orderedLimits),
       () => this.#inboxes.shift()?.close(),
       () => this.#cancel(),
       () => this.#unblock(),
       () => this.#loseWrites(),
     ];
     await actions[this.#random.below(actions.length)]?.();
-    await quiet(this.#random.below(4));
+    await waitForIdle(this.#random.below(4));
     assert.deepEqual(this.#violations, []);
   }
 
@@ -63,7 +68,7 @@ class World {
     await this.#join();
     for (let left = this.#ids.length + 40; left > 0; left--) {
       for (const event of this.#unanswered.splice(0)) this.#ack(event);
-      await events.redriveDeadLetters(ofGroup);
+      await events.redriveDeadLetters(groupSelector);
       await this.#db.advance(1000);
     }
     assert.deepEqual(this.#violations, []);
@@ -88,7 +93,7 @@ class World {
     this.#inboxes.push(inbox);
   }
 
-  #started(event: Received): void {
+  #started(event: ReceivedEvent): void {
     const key = event.id.charAt(0);
     const number = Number(event.id.slice(1));
     const earlier = this.#ids.slice(0, number).filter((id) => id.startsWith(key));
@@ -110,7 +115,7 @@ class World {
     else this.#db.events.settleEncoded(event.deliveryId, failure).catch(ignore);
   }
 
-  #ack({ id, deliveryId }: Received): void {
+  #ack({ id, deliveryId }: ReceivedEvent): void {
     this.#ended.add(id);
     this.#db.events.settleEncoded(deliveryId, { ok: true }).catch(ignore);
   }
@@ -124,7 +129,7 @@ class World {
 
   async #unblock(): Promise<void> {
     const { events } = this.#db;
-    for (const { id } of (await events.listBlockedKeys(ofGroup)).items) {
+    for (const { id } of (await events.listBlockedKeys(groupSelector)).items) {
       const isPurged = this.#random.below(3) === 0;
       if (isPurged) this.#ended.add(id);
       await events[isPurged ? "purgeDeadLetters" : "redriveDeadLetters"]({ topic: "t", ids: [id] });
@@ -137,15 +142,15 @@ class World {
     this.#answer();
     this.#cancel().catch(ignore);
     // There must be an append that can fail.
-    db.events.limitGroup("g", "t", ordered).catch(ignore);
-    await quiet();
+    db.events.limitGroup("g", "t", orderedLimits).catch(ignore);
+    await waitForIdle();
     if (this.#random.below(2) === 0) {
       this.#inboxes = [];
       return db.kill(this.#random.below(2000));
     }
     db.failAppend();
     db.log.release();
-    await quiet();
+    await waitForIdle();
     return db.advance(1000);
   }
 }
@@ -158,7 +163,7 @@ for (const seed of seeds(4, 300)) {
       await db.advance(1);
       await world.publish(1);
     }
-    await db.events.limitGroup("g", "t", ordered);
+    await db.events.limitGroup("g", "t", orderedLimits);
     for (let step = 0; step < rounds(200, 400); step++) await world.step();
     await world.finish();
   });

@@ -1,13 +1,13 @@
 /** Adapts a simulated client to the Connection interface of the histories in test/isolation. */
 import { must } from "../../src/base/assert.ts";
-import { NotDone } from "../isolation/random-history.ts";
+import { NotExecutedError } from "../isolation/random-history.ts";
 import type { Connection } from "../isolation/random-history.ts";
-import { closed } from "../support/pipe-client.ts";
-import type { Answer, PipeClient } from "../support/pipe-client.ts";
+import { closedReply } from "../support/pipe-client.ts";
+import type { DecodedReply, PipeClient } from "../support/pipe-client.ts";
 import { mapNamespaces } from "../support/sharded-maps.ts";
 import { isError } from "./bank.ts";
 
-export const moreLists = mapNamespaces.map((name) => `list:${name}`);
+export const mapListKeys = mapNamespaces.map((name) => `list:${name}`);
 /** The lists stored in documents, as a map from _id to bucket. The documents must already exist. */
 export const documentLists: ReadonlyMap<string, string> = new Map([
   ["list:d1", "divided"],
@@ -34,7 +34,7 @@ export class ListConnection implements Connection {
   async call(name: string, ...args: string[]): Promise<unknown> {
     const [key = "", value] = args;
     const inMap = value === undefined ? "ZGET list" : `ZMUTATE list ${value} APPEND_IF_FITS`;
-    const isInMap = moreLists.includes(key);
+    const isInMap = mapListKeys.includes(key);
     const asked = this.#asked;
     if (name === "MULTI") this.#asked = [];
     else if (name !== "EXEC") asked.push(...(isInMap ? [undefined, key, undefined] : [key]));
@@ -57,15 +57,15 @@ function documentCommand(_id: string, value: string | undefined): string[] {
 }
 
 /** Extracts a list from a reply. Items in documents have markers that make them easy to find. */
-function valueIn(key: string, answer: Answer): Answer {
+function valueIn(key: string, answer: DecodedReply): DecodedReply {
   if (!documentLists.has(key)) return answer;
   return Array.from(String(answer).matchAll(/<<([\d.]+,)>>/g), ([, item]) => item).join("");
 }
 
-function checked(answer: Answer): Answer {
+function checked(answer: DecodedReply): DecodedReply {
   if (!isError(answer)) return answer;
-  if (answer === closed) throw new Error("Connection is closed");
-  throw notDone.test(String(answer)) ? new NotDone() : replyError(String(answer).slice(1));
+  if (answer === closedReply) throw new Error("Connection is closed");
+  throw notDone.test(String(answer)) ? new NotExecutedError() : replyError(String(answer).slice(1));
 }
 
 function replyError(message: string): Error {

@@ -15,34 +15,40 @@ import { decodeRecord } from "../../src/log/record.ts";
 import type { ReadView } from "../../src/store/base-tree.ts";
 
 /** The state after one record. */
-export interface Version {
+export interface LogVersion {
   readonly index: number;
   /** The checksum of the record. */
   readonly crc: number;
   readonly body: Uint8Array;
   readonly rowsHash: number;
-  readonly parent: Version | undefined;
+  readonly parent: LogVersion | undefined;
 }
 
-const empty: Version = { index: 0, crc: 0, body: Buffer.alloc(0), rowsHash: 0, parent: undefined };
+const empty: LogVersion = {
+  index: 0,
+  crc: 0,
+  body: Buffer.alloc(0),
+  rowsHash: 0,
+  parent: undefined,
+};
 
 export class LogVersions {
   /** Records that were stored although they do not continue the log. */
   readonly strays: string[] = [];
-  readonly #byIndex: Version[][] = [[empty]];
+  readonly #byIndex: LogVersion[][] = [[empty]];
   /** The versions of the current history, by record index. */
-  #current: Version[] = [empty];
+  #current: LogVersion[] = [empty];
   /** The log's state after each stored message, including messages that were trimmed. */
-  #stored: { readonly fence: number; readonly head: Version }[] = [{ fence: 0, head: empty }];
+  #stored: { readonly fence: number; readonly head: LogVersion }[] = [{ fence: 0, head: empty }];
   /** The hash of each row of the newest state. */
   readonly #rows = new Map<string, number>();
   #rowsHash = 0;
 
-  get head(): Version {
+  get head(): LogVersion {
     return must(this.#current.at(-1));
   }
 
-  isCurrent({ index, crc }: Pick<Version, "index" | "crc">): boolean {
+  isCurrent({ index, crc }: Pick<LogVersion, "index" | "crc">): boolean {
     return this.#current[index]?.crc === crc;
   }
 
@@ -52,7 +58,7 @@ export class LogVersions {
   }
 
   /** Finds the version with these rows, preferring the current history, or returns undefined. */
-  find(index: number, view: ReadView): Version | undefined {
+  find(index: number, view: ReadView): LogVersion | undefined {
     let rowsHash = 0;
     for (const [key, value] of view.range("", undefined)) rowsHash += hashOf(key, value);
     const found = this.#byIndex[index]?.filter((each) => each.rowsHash === rowsHash) ?? [];
@@ -75,7 +81,7 @@ export class LogVersions {
   }
 
   /** Records that the stream was recreated and that its log starts after `head`. */
-  beginAfter(head: Version): void {
+  beginAfter(head: LogVersion): void {
     this.#stored = [{ fence: 0, head }];
     this.#moveTo(head);
   }
@@ -98,9 +104,10 @@ export class LogVersions {
     (this.#byIndex[index] ??= []).push(version);
   }
 
-  #moveTo(head: Version): void {
+  #moveTo(head: LogVersion): void {
     this.#current = [];
-    for (let each: Version | undefined = head; each; each = each.parent) this.#current.push(each);
+    for (let each: LogVersion | undefined = head; each; each = each.parent)
+      this.#current.push(each);
     this.#current.reverse();
     this.#rows.clear();
     this.#rowsHash = 0;

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EngineFixture, Inbox, quiet } from "../support/engine-fixture.ts";
+import { EngineFixture, Inbox, waitForIdle } from "../support/engine-fixture.ts";
 import { rounds } from "../support/torture.ts";
 import { until } from "../support/until.ts";
 
@@ -30,7 +30,7 @@ async function subscribeAll(
 async function untilReceived(inboxes: readonly Inbox[], count: number): Promise<void> {
   const received = (): number => inboxes.reduce((sum, { ids }) => sum + ids.length, 0);
   await until(() => received() >= count, { explain: () => `${received()} of ${count}` });
-  await quiet();
+  await waitForIdle();
   assert.equal(received(), count);
 }
 

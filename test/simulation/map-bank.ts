@@ -9,8 +9,8 @@
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { sleep } from "../../src/ports/sleep.ts";
-import type { Answer, PipeClient } from "../support/pipe-client.ts";
-import { mapNamespaces, stamping } from "../support/sharded-maps.ts";
+import type { DecodedReply, PipeClient } from "../support/pipe-client.ts";
+import { mapNamespaces, versionstampCommand } from "../support/sharded-maps.ts";
 import { isError, outcomeOf } from "./bank.ts";
 import type { BankWorld, Transfer } from "./bank.ts";
 
@@ -25,7 +25,7 @@ interface Stamped extends Transfer {
   /** The logical times at which the transfer began and was acknowledged. */
   readonly began: number;
   ended?: number;
-  returned?: Answer;
+  returned?: DecodedReply;
 }
 
 export class MapBank {
@@ -62,7 +62,7 @@ export class MapBank {
     return must(this.transfers.at(-1));
   }
 
-  #ended(transfer: Stamped, answer: Answer): void {
+  #ended(transfer: Stamped, answer: DecodedReply): void {
     transfer.outcome = outcomeOf(answer);
     if (transfer.outcome === "done") transfer.ended = this.#moment++;
   }
@@ -89,11 +89,11 @@ export class MapBank {
     const transfer = this.#plan(0);
     transfer.outcome = "refused";
     if ((await client.call(use(transfer.from))) !== "OK") return;
-    this.#ended(transfer, await client.call(stamping(transfer.mark)));
+    this.#ended(transfer, await client.call(versionstampCommand(transfer.mark)));
   }
 
   async #audit(client: PipeClient): Promise<void> {
-    let answers: Answer;
+    let answers: DecodedReply;
     if (this.#all.random.below(2) === 0) {
       answers = (await client.pipeline("MULTI", ...everyBalance, "EXEC")).at(-1);
     } else if ((await client.call("BEGIN")) === "OK") {
@@ -127,17 +127,17 @@ function use(place: string): string {
 /** Returns the commands of a transfer. A fee of 1 is deducted and added to the key "cash". */
 function writesOf({ from, to, amount, mark }: Transfer): (string | string[])[] {
   const add = (account: string, by: number) => `ZINC.I64 ${account.split(" ")[1]} ${by}`;
-  const take = [use(from), add(from, -amount), stamping(mark)];
+  const take = [use(from), add(from, -amount), versionstampCommand(mark)];
   return [...take, use(to), add(to, amount - 1), use("global"), "INCR cash"];
 }
 
-function pairsIn(answer: Answer): (readonly [string, string])[] {
+function pairsIn(answer: DecodedReply): (readonly [string, string])[] {
   assert.ok(Array.isArray(answer), String(answer));
   return answer as (readonly [string, string])[];
 }
 
 /** Parses the replies to `everyBalance` into the balance of each account. */
-function balancesIn(answers: readonly Answer[]): Map<string, number> {
+function balancesIn(answers: readonly DecodedReply[]): Map<string, number> {
   const balances = new Map(accounts.map((account) => [account, 0]));
   for (const [at, space] of spaces.entries()) {
     for (const [key, value] of pairsIn(answers[2 * at + 1])) {
@@ -147,7 +147,7 @@ function balancesIn(answers: readonly Answer[]): Map<string, number> {
   return balances.set("cash", Number(answers.at(-1) ?? 0));
 }
 
-export async function checkMapBooks(all: BankWorld, { transfers }: MapBank): Promise<void> {
+export async function checkMapBalances(all: BankWorld, { transfers }: MapBank): Promise<void> {
   const client = all.connect(1);
   const read = async (space: string, prefix: string) => {
     const range = `ZGETRANGE ${prefix}: ${prefix}; LIMIT 1000000`;

@@ -19,7 +19,7 @@ interface Consumer {
   subscription: EncodedSubscription | undefined;
 }
 
-interface Handed {
+interface ReceivedDelivery {
   readonly delivery: EncodedDelivery;
   readonly events: readonly StoredEvent[];
   readonly from: Consumer;
@@ -29,9 +29,9 @@ export class NodeConsumers {
   readonly #world: NodeWorld;
   #consumers: Consumer[] = [];
   /** The deliveries that have not been settled yet. */
-  #inbox: Handed[] = [];
+  #inbox: ReceivedDelivery[] = [];
   /** Whether every delivery is acknowledged immediately. */
-  #isKeen = false;
+  #acksImmediately = false;
 
   constructor(world: NodeWorld) {
     this.#world = world;
@@ -43,7 +43,7 @@ export class NodeConsumers {
 
   /** Opens a consumer for each topic and group, and acknowledges all further deliveries. */
   drain(): void {
-    this.#isKeen = true;
+    this.#acksImmediately = true;
     for (const topic of topics) {
       for (const group of groups) {
         this.#open({ topic, group, partition: undefined, subscription: undefined });
@@ -79,7 +79,7 @@ export class NodeConsumers {
   }
 
   /** Removes a random delivery from the inbox without settling it. */
-  takeHanded(): Handed | undefined {
+  takeHanded(): ReceivedDelivery | undefined {
     if (this.#inbox.length === 0) return undefined;
     return this.#inbox.splice(this.#world.random.below(this.#inbox.length), 1)[0];
   }
@@ -132,10 +132,10 @@ export class NodeConsumers {
       model.delivered(from.group, { deliveryId, attempt, event }, now);
     }
     this.#inbox.push({ delivery, events, from });
-    if (this.#isKeen) node.clock.soon(() => this.settle(true, 1));
+    if (this.#acksImmediately) node.clock.soon(() => this.settle(true, 1));
   }
 
-  #settle({ delivery, events, from }: Handed, isOk: boolean): void {
+  #settle({ delivery, events, from }: ReceivedDelivery, isOk: boolean): void {
     const { model } = this.#world;
     const { subscription, group } = from;
     const { deliveryId } = delivery;

@@ -16,10 +16,10 @@
 import assert from "node:assert/strict";
 import type { DeadLetter, StoredEvent } from "../../src/engine/events/events-api.ts";
 
-export type Outcome = "owed" | "free" | "moving" | "settled";
+export type DeliveryExpectation = "owed" | "free" | "moving" | "settled";
 
-export interface Progress {
-  outcome: Outcome;
+export interface GroupProgress {
+  outcome: DeliveryExpectation;
   /** The number of deliveries, and the number that are known to have failed. */
   deliveries: number;
   failures: number;
@@ -36,7 +36,7 @@ export interface Progress {
   underway: number;
 }
 
-interface Place {
+interface EventPosition {
   readonly partition: number;
   readonly offset: number;
 }
@@ -51,16 +51,16 @@ export interface EventState {
   stored: boolean | "unknown";
   /** Whether an operation on the event is in progress. */
   busy: boolean;
-  place: Place | undefined;
+  place: EventPosition | undefined;
   /** Whether the event was rescheduled after firing, which changes its position and due time. */
   wasMoved: boolean;
   /** The highest wall-clock time seen since `at` was set. */
   wallMax: number;
-  readonly progress: Map<string, Progress>;
+  readonly progress: Map<string, GroupProgress>;
 }
 
 /** A seek of a group. */
-export interface Move {
+export interface GroupSeek {
   readonly topic: string;
   readonly group: string;
 }
@@ -78,7 +78,7 @@ export class NodeModel {
   /** The latest time that each group was moved to, keyed by "topic/group". */
   readonly #dueMin = new Map<string, number>();
   /** The most recently requested seek of each group, keyed by "topic/group". */
-  readonly #lastMove = new Map<string, Move>();
+  readonly #lastMove = new Map<string, GroupSeek>();
   #versions = 0;
 
   constructor({ maxAttempts }: ModelOptions) {
@@ -151,7 +151,7 @@ export class NodeModel {
     this.counts.delivered++;
   }
 
-  progress(event: EventState, group: string): Progress {
+  progress(event: EventState, group: string): GroupProgress {
     let progress = event.progress.get(group);
     if (progress === undefined) {
       // A group that was moved to a time may skip events due before it, even newly published ones.
@@ -183,7 +183,7 @@ export class NodeModel {
    * Records that a fired event was rescheduled, which republishes it. Groups that have settled it
    * stay settled, and the others start over.
    */
-  movedAgain(event: EventState, place?: Place): void {
+  movedAgain(event: EventState, place?: EventPosition): void {
     event.wasMoved = true;
     event.place = place;
     for (const progress of event.progress.values()) {
@@ -259,7 +259,7 @@ export class NodeModel {
   }
 
   /** Records the start of a seek. Until it completes, any event of the topic may be delivered. */
-  moveBegun(move: Move, dueMin: number): void {
+  moveBegun(move: GroupSeek, dueMin: number): void {
     const { topic, group } = move;
     const name = `${topic}/${group}`;
     this.#lastMove.set(name, move);
@@ -274,7 +274,7 @@ export class NodeModel {
   }
 
   /** Records a completed seek. `outcomeOf` returns the new state of each event in the group. */
-  moved(move: Move, outcomeOf: (event: EventState) => Outcome): void {
+  moved(move: GroupSeek, outcomeOf: (event: EventState) => DeliveryExpectation): void {
     const { topic, group } = move;
     // Seeks run in the order of their requests, so the last one decides the position.
     if (this.#lastMove.get(`${topic}/${group}`) !== move) return;
@@ -285,7 +285,7 @@ export class NodeModel {
   }
 
   /** Records a failed seek, which may or may not have been stored. */
-  moveFailed(move: Move): void {
+  moveFailed(move: GroupSeek): void {
     this.moved(move, () => "free");
     for (const event of this.#of(move.topic)) this.progress(event, move.group).isUnsure = true;
   }

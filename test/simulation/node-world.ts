@@ -9,7 +9,7 @@ import type { ErrorCode } from "../../src/base/errors.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import type { Death } from "../support/simulated-node.ts";
+import type { CrashKind } from "../support/simulated-node.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";
 import type { EventState } from "./node-model.ts";
 import { NodeModel } from "./node-model.ts";
@@ -165,7 +165,7 @@ export class NodeWorld {
     await this.#probe();
   }
 
-  async restart(death: Death): Promise<void> {
+  async restart(death: CrashKind): Promise<void> {
     this.#leave();
     this.node.die(death, this.random.below(2) === 0 ? 0 : this.random.below(5000));
     this.isFaulty = this.#isFull;

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import type { EventInput, GroupLimits } from "../../src/engine/events/events-api.ts";
-import type { EventState, Outcome } from "./node-model.ts";
+import type { EventState, DeliveryExpectation } from "./node-model.ts";
 import type { NodeWorld } from "./node-world.ts";
 import { groups, hourMs, topics } from "./node-world.ts";
 
@@ -127,7 +127,7 @@ export class NodeWriters {
     const group = this.#world.pick(groups);
     const time = now - random.below(60_000);
     const position = this.#world.pick(["earliest", "latest", { time }] as const);
-    const outcomeOf = (event: EventState): Outcome => {
+    const outcomeOf = (event: EventState): DeliveryExpectation => {
       if (position === "earliest") return "owed";
       if (position !== "latest") return Math.min(...event.at) >= time ? "owed" : "free";
       return !event.busy && model.isPending(event, now) ? "owed" : "free";

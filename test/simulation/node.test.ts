@@ -1,7 +1,7 @@
 /** Checks the event guarantees on simulated nodes under random operations and faults. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 import { NodeProgram } from "./node-program.ts";
 
 function run(seed: number): Promise<string> {
@@ -10,7 +10,7 @@ function run(seed: number): Promise<string> {
 }
 
 test("a node keeps its promises whatever happens to it", async () => {
-  for (const seed of seeds(12, 300)) await replayable(seed, () => run(seed));
+  for (const seed of seeds(12, 300)) await reportSeedOnFailure(seed, () => run(seed));
 });
 
 test("a seed replays a run", async () => {

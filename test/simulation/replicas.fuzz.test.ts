@@ -13,8 +13,8 @@ import type { ShardChange } from "../../src/sharding/shard-control.ts";
 import { RandomHistory } from "../isolation/random-history.ts";
 import { REPLACE_AFTER_MS, ShardedCluster } from "../support/sharded-cluster.ts";
 import { mapNamespaces } from "../support/sharded-maps.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
-import { documentLists, ListConnection, moreLists } from "./list-connection.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
+import { documentLists, ListConnection, mapListKeys } from "./list-connection.ts";
 
 const shape = { nodes: 7, shards: 8, replicas: 3, zones: ["a", "b", "c"] };
 const bucketMove = { kind: "move bucket", namespace: "global" } as const;
@@ -60,7 +60,7 @@ async function disturb(all: ShardedCluster, fault: (typeof faults)[number], isLo
 
 for (const seed of seeds(1, 10)) {
   test(`histories are strictly serializable while replicas move, seed ${seed}`, async (t) => {
-    await replayable(seed, async () => {
+    await reportSeedOnFailure(seed, async () => {
       const all = await ShardedCluster.start(t, { ...shape, seed });
       const first = all.connect(0);
       await all.until(first.pipeline(...mapNamespaces.map((name) => `NAMESPACE CREATE ${name}`)));
@@ -70,7 +70,7 @@ for (const seed of seeds(1, 10)) {
       }
       assert.equal(await all.until(first.call("BUCKET.DIVIDE divided")), "OK");
       await all.change({ ...bucketMove, bucket: "whole", shard: 5 });
-      const lists = [...moreLists, ...documentLists.keys()];
+      const lists = [...mapListKeys, ...documentLists.keys()];
       const history = new RandomHistory({ mayEnd: true, moreLists: lists });
       const run = { isOver: false, visits: 0 };
       const work = async (): Promise<void> => {

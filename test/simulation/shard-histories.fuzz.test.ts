@@ -9,8 +9,8 @@ import { sleep } from "../../src/ports/sleep.ts";
 import { RandomHistory } from "../isolation/random-history.ts";
 import { createMaps } from "../support/sharded-maps.ts";
 import { SimulatedShards } from "../support/simulated-shards.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
-import { ListConnection, moreLists } from "./list-connection.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
+import { ListConnection, mapListKeys } from "./list-connection.ts";
 import { ShardFaults } from "./shard-faults.ts";
 
 const CLIENTS = 5;
@@ -19,10 +19,10 @@ const TRANSACTIONS_PER_VISIT = 4;
 
 for (const seed of seeds(1, 100)) {
   test(`histories over shards that fail are strictly serializable, seed ${seed}`, async (t) => {
-    await replayable(seed, async () => {
+    await reportSeedOnFailure(seed, async () => {
       const all = await SimulatedShards.start(t, { count: 4, seed, delayMsMax: 2 });
       await createMaps(all);
-      const history = new RandomHistory({ mayEnd: true, moreLists });
+      const history = new RandomHistory({ mayEnd: true, moreLists: mapListKeys });
       const faults = new ShardFaults(all, rounds(40, 200));
       const run = { isOver: false, visits: 0 };
       const work = async (): Promise<void> => {

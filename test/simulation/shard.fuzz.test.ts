@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { openTestShard, rowsOf, turn } from "../support/test-shard.ts";
+import { openTestShard, formatRows, nextTick } from "../support/test-shard.ts";
 import { rounds } from "../support/torture.ts";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { Key } from "../../src/base/key.ts";
@@ -93,7 +93,7 @@ class World {
     this.#mode = mode;
     this.#random = new SeededRandom(seed);
     this.#disk = new SimulatedDisk(this.#random);
-    this.#storage.faults = { sliceRows: 2, beforeSlice: turn };
+    this.#storage.faults = { sliceRows: 2, beforeSlice: nextTick };
   }
 
   async open(): Promise<void> {
@@ -105,7 +105,7 @@ class World {
     const { shard } = await openTestShard(options, { clock: this.#clock, storage: this.#storage });
     this.#log = log;
     this.#shard = shard;
-    shard.attach({ rebuild: (view) => assert.equal(rowsOf(view), rowsOf(shard.durable)) });
+    shard.attach({ rebuild: (view) => assert.equal(formatRows(view), formatRows(shard.durable)) });
   }
 
   async run(action: Action): Promise<void> {
@@ -113,7 +113,7 @@ class World {
       case "operation":
         return this.#operate(action.writes);
       case "turn":
-        return turn();
+        return nextTick();
       case "advance":
         await this.#clock.advance(action.ms);
         // A failed record is gone for good once the log has recovered.
@@ -144,7 +144,7 @@ class World {
   }
 
   async #end(how: "crash" | "kill"): Promise<void> {
-    await turn();
+    await nextTick();
     const acknowledged = this.#ran.findLastIndex(({ state }) => state === "acknowledged");
     this.#disk = how === "crash" ? this.#disk.crash() : this.#disk.kill();
     await this.open();
@@ -154,7 +154,7 @@ class World {
 
   /** Asserts that the rows reflect a prefix of at least `atLeast` operations. */
   #check(atLeast: number): void {
-    const rows = rowsOf(must(this.#shard).durable);
+    const rows = formatRows(must(this.#shard).durable);
     const model = new Map<Key, string>();
     const found: number[] = [];
     for (let count = 0; count <= this.#ran.length; count++) {

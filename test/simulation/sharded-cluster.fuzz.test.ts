@@ -9,10 +9,10 @@ import { preparedKind, rowsWithPrefix } from "../../src/engine/layout/rows.ts";
 import type { ShardChange } from "../../src/sharding/shard-control.ts";
 import { ShardedCluster } from "../support/sharded-cluster.ts";
 import { mapNamespaces } from "../support/sharded-maps.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
-import { Bank, checkBooks } from "./bank.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
+import { Bank, checkBalances } from "./bank.ts";
 import { BucketCounters } from "./bucket-counters.ts";
-import { checkMapBooks, MapBank } from "./map-bank.ts";
+import { checkMapBalances, MapBank } from "./map-bank.ts";
 
 const CLIENTS = 4;
 
@@ -51,7 +51,7 @@ async function disturb(all: ShardedCluster): Promise<void> {
 
 for (const seed of seeds(1, 30)) {
   test(`money is conserved across shards while nodes fail, seed ${seed}`, async (t) => {
-    await replayable(seed, async () => {
+    await reportSeedOnFailure(seed, async () => {
       const all = await ShardedCluster.start(t, { seed });
       const creating = mapNamespaces.map((name) => `NAMESPACE CREATE ${name}`);
       await all.until(all.connect(0).pipeline(...creating));
@@ -65,8 +65,8 @@ for (const seed of seeds(1, 30)) {
       await all.until(working);
       await all.time.advance(15_000);
       await all.settled();
-      await checkBooks(all, bank);
-      await checkMapBooks(all, maps);
+      await checkBalances(all, bank);
+      await checkMapBalances(all, maps);
       for (let shard = 0; shard < all.doors; shard++) {
         const { tip } = must(all.leaderOf(shard)?.serving).engine.shardParts.shard;
         assert.deepEqual(rowsWithPrefix(tip, preparedKind), []);

@@ -11,10 +11,10 @@ import { decisionKind, preparedKind, rowsWithPrefix } from "../../src/engine/lay
 import { namespaceIdOfMapRow, allMapRows } from "../../src/models/zmap/rows.ts";
 import { createMaps } from "../support/sharded-maps.ts";
 import { SimulatedShards } from "../support/simulated-shards.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
-import { Bank, checkBooks } from "./bank.ts";
-import { Couriers } from "./couriers.ts";
-import { checkMapBooks, MapBank } from "./map-bank.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
+import { Bank, checkBalances } from "./bank.ts";
+import { CollectionMoveWorkload } from "./couriers.ts";
+import { checkMapBalances, MapBank } from "./map-bank.ts";
 import { ShardFaults } from "./shard-faults.ts";
 
 const SHARDS = 4;
@@ -48,7 +48,7 @@ async function checkShards(all: SimulatedShards): Promise<void> {
 
 for (const seed of seeds(3, 100)) {
   test(`money is conserved while shards fail, seed ${seed}`, async (t) => {
-    await replayable(seed, async () => {
+    await reportSeedOnFailure(seed, async () => {
       const settings = { memtableBytes: 64 * 1024 };
       const plan = { count: SHARDS, spread: 2, seed, delayMsMax: 2, settings };
       const all = await SimulatedShards.start(t, plan);
@@ -59,7 +59,7 @@ for (const seed of seeds(3, 100)) {
       const bank = new Bank(all);
       const maps = new MapBank(all);
       const faults = new ShardFaults(all);
-      const couriers = new Couriers(all);
+      const couriers = new CollectionMoveWorkload(all);
       await couriers.fill();
       const working = Promise.all([
         ...Array.from({ length: COURIERS }, () => couriers.work()),
@@ -71,8 +71,8 @@ for (const seed of seeds(3, 100)) {
       bank.isOver = maps.isOver = couriers.isOver = true;
       await all.until(working);
       await faults.rest();
-      await checkBooks(all, bank);
-      await checkMapBooks(all, maps);
+      await checkBalances(all, bank);
+      await checkMapBalances(all, maps);
       assert.ok(couriers.audits > 0 && (await all.until(couriers.audit(all.connect(0)))));
       const left = all
         .engine(0)

@@ -1,7 +1,7 @@
 /** Sends MongoDB commands to random processes of simulated shards, and retries as a driver does. */
 import { mongoCodes } from "../../src/mql/mql-error.ts";
 import { sleep, awaitWithTimeout } from "../../src/ports/sleep.ts";
-import type { BucketShards, Plain } from "../support/spread-buckets.ts";
+import type { BucketShards, PlainDocument } from "../support/spread-buckets.ts";
 
 export class SimulatedDriver {
   readonly #db: BucketShards;
@@ -11,7 +11,7 @@ export class SimulatedDriver {
   }
 
   /** Repeats a retryable write or a commit until its outcome is known. */
-  async retried(command: Plain): Promise<Plain> {
+  async retried(command: PlainDocument): Promise<PlainDocument> {
     for (; ; await sleep(this.#db.all.time, 20)) {
       const answer = await this.send(command);
       const isLost = answer["code"] === mongoCodes.HostUnreachable;
@@ -19,7 +19,7 @@ export class SimulatedDriver {
     }
   }
 
-  async send(command: Plain): Promise<Plain> {
+  async send(command: PlainDocument): Promise<PlainDocument> {
     const { random, lives, time } = this.#db.all;
     const process = random.below(3);
     const life = lives[process];

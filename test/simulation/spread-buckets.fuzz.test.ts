@@ -8,13 +8,13 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { sleep, awaitWithTimeout } from "../../src/ports/sleep.ts";
 import {
-  batchOf,
+  cursorBatchOf,
   BucketShards,
   cursorIdOf,
-  numbered,
-  retryable,
+  keyedDocuments,
+  retryableWriteFields,
 } from "../support/spread-buckets.ts";
-import type { Plain } from "../support/spread-buckets.ts";
+import type { PlainDocument } from "../support/spread-buckets.ts";
 import { seeds } from "../support/torture.ts";
 import { ShardFaults } from "./shard-faults.ts";
 import { SimulatedDriver } from "./simulated-driver.ts";
@@ -26,7 +26,7 @@ class Clients {
   isOver = false;
   moves = 0;
   readonly balances = Array.from({ length: ACCOUNTS }, () => 0);
-  readonly logged: Plain[] = [];
+  readonly logged: PlainDocument[] = [];
   readonly #db: BucketShards;
   readonly #driver: SimulatedDriver;
 
@@ -42,7 +42,7 @@ class Clients {
     }
   }
 
-  async transfer(session: Plain): Promise<void> {
+  async transfer(session: PlainDocument): Promise<void> {
     const { random } = this.#db.all;
     const changes = [1, -1].map((n) => ({ _id: random.below(ACCOUNTS), n }));
     const updates = changes.map(({ _id, n }) => ({ q: { _id }, u: { $inc: { n } } }));
@@ -50,20 +50,23 @@ class Clients {
     for (const { _id, n } of changes) this.balances[_id] = must(this.balances[_id]) + n;
   }
 
-  async audit(session: Plain): Promise<void> {
+  async audit(session: PlainDocument): Promise<void> {
     const pipeline = [{ $group: { _id: 0, sum: { $sum: "$n" }, count: { $sum: 1 } } }];
     await this.#transact({ aggregate: "accounts", pipeline, cursor: {} }, session, (seen) => {
-      assert.deepEqual(batchOf(seen), [{ _id: 0, sum: 0, count: ACCOUNTS }]);
+      assert.deepEqual(cursorBatchOf(seen), [{ _id: 0, sum: 0, count: ACCOUNTS }]);
     });
   }
 
   async log(number: number): Promise<void> {
-    const documents = numbered(4, 4 * number);
+    const documents = keyedDocuments(4, 4 * number);
     const insert = { insert: "log", documents, ordered: number % 2 === 0 };
-    const inserted = await this.#driver.retried({ ...insert, ...retryable(9, 2 * number) });
+    const inserted = await this.#driver.retried({
+      ...insert,
+      ...retryableWriteFields(9, 2 * number),
+    });
     assert.equal(inserted["errmsg"] ?? inserted["writeErrors"] ?? inserted["n"], 4);
     const updates = documents.map(({ _id }) => ({ q: { _id }, u: { $inc: { n: 1 } } }));
-    const update = { update: "log", updates, ...retryable(9, 2 * number + 1) };
+    const update = { update: "log", updates, ...retryableWriteFields(9, 2 * number + 1) };
     const updated = await this.#driver.retried(update);
     assert.equal(updated["errmsg"] ?? updated["writeErrors"] ?? updated["n"], 4);
     this.logged.push(...documents.map((each) => ({ ...each, n: 1 })));
@@ -83,7 +86,11 @@ class Clients {
   }
 
   /** Runs a command in a transaction, and returns its reply if the transaction commits. */
-  async #transact(command: Plain, session: Plain, beforeCommit?: (answer: Plain) => void) {
+  async #transact(
+    command: PlainDocument,
+    session: PlainDocument,
+    beforeCommit?: (answer: PlainDocument) => void,
+  ) {
     const inside = { ...session, autocommit: false };
     const answer = await this.#driver.send({ ...command, ...inside, startTransaction: true });
     if (answer["code"] !== undefined) return undefined;
@@ -97,18 +104,20 @@ class Clients {
 for (const seed of seeds(1, 30)) {
   test(`buckets lose nothing in faults during moves and transactions, seed ${seed}`, async (t) => {
     const db = await BucketShards.start(t, { seed, delayMsMax: 2 });
-    const watch = ($changeStream: Plain) => {
+    const watch = ($changeStream: PlainDocument) => {
       return db.run({ aggregate: "log", pipeline: [{ $changeStream }], cursor: {} });
     };
-    await db.run({ insert: "accounts", documents: numbered(ACCOUNTS) });
+    await db.run({ insert: "accounts", documents: keyedDocuments(ACCOUNTS) });
     await db.run({ createIndexes: "log", indexes: [{ key: { n: 1 }, name: "n" }] });
-    const resumeAfter = ((await watch({}))["cursor"] as Plain)["postBatchResumeToken"];
+    const resumeAfter = ((await watch({}))["cursor"] as PlainDocument)["postBatchResumeToken"];
     await db.divide("accounts");
     const clients = new Clients(db);
     const faults = new ShardFaults(db.all, 400);
     const running = Promise.all([
-      ...[1, 2].map((id) => clients.repeat((number) => clients.transfer(retryable(id, number)))),
-      clients.repeat((number) => clients.audit(retryable(3, number))),
+      ...[1, 2].map((id) =>
+        clients.repeat((number) => clients.transfer(retryableWriteFields(id, number))),
+      ),
+      clients.repeat((number) => clients.audit(retryableWriteFields(3, number))),
       clients.repeat((number) => clients.log(number)),
       clients.repeat((number) => clients.move(number)),
     ]);
@@ -130,9 +139,9 @@ for (const seed of seeds(1, 30)) {
       ACCOUNTS + logged.length,
     );
     const kinds = logged.map(() => "");
-    for (let answer = await watch({ resumeAfter }); batchOf(answer).length > 0;) {
-      for (const { documentKey, operationType } of batchOf(answer)) {
-        kinds[(documentKey as Plain)["_id"] as number] += `${String(operationType)} `;
+    for (let answer = await watch({ resumeAfter }); cursorBatchOf(answer).length > 0;) {
+      for (const { documentKey, operationType } of cursorBatchOf(answer)) {
+        kinds[(documentKey as PlainDocument)["_id"] as number] += `${String(operationType)} `;
       }
       answer = await db.run({ getMore: cursorIdOf(answer), collection: "log", maxTimeMS: 1 });
     }

@@ -10,8 +10,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { isCronosError } from "../../src/base/errors.ts";
-import { large, SpreadSeries, sum } from "../support/spread-series.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { repeatToDirectWriteSize, SeriesShards, sum } from "../support/spread-series.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 
 const SHARDS = 3;
 const HOSTS = 5;
@@ -24,11 +24,11 @@ class Client {
   readonly counts = { reads: 0, writes: 0, failures: 0 };
   /** The possible states of each point, keyed by "host second". */
   readonly #states = new Map<string, Set<string>>();
-  readonly #series: SpreadSeries;
+  readonly #series: SeriesShards;
   readonly #name: string;
   #value = 0;
 
-  constructor(series: SpreadSeries, name: string) {
+  constructor(series: SeriesShards, name: string) {
     this.#series = series;
     this.#name = name;
     for (let host = 0; host < HOSTS; host++) {
@@ -69,7 +69,8 @@ class Client {
     const lines = points.map((point) => {
       return `${this.#name},host=${point.replace(" ", ` ${"ab"[field]}=${value} `)}`;
     });
-    const body = random.below(3) === 0 ? lines.join("\n") : large(lines.join("\n"));
+    const body =
+      random.below(3) === 0 ? lines.join("\n") : repeatToDirectWriteSize(lines.join("\n"));
     const report = await this.#ask(() => this.#series.post(body));
     assert.equal(report?.message, undefined);
     if (report !== undefined) this.counts.writes++;
@@ -139,7 +140,7 @@ class Client {
   }
 }
 
-async function disturb({ all }: SpreadSeries): Promise<void> {
+async function disturb({ all }: SeriesShards): Promise<void> {
   const { random, time } = all;
   const shard = random.below(SHARDS);
   const kind = random.below(6);
@@ -160,7 +161,7 @@ async function disturb({ all }: SpreadSeries): Promise<void> {
 }
 
 /** Injects faults until the points are distributed over `count` shards, and a while longer. */
-async function spreadAmidFaults(series: SpreadSeries, count: number): Promise<void> {
+async function spreadAmidFaults(series: SeriesShards, count: number): Promise<void> {
   const { all } = series;
   let asked: object | undefined;
   for (let left = rounds(4, 10); left > 0; left--) {
@@ -175,8 +176,8 @@ async function spreadAmidFaults(series: SpreadSeries, count: number): Promise<vo
 
 for (const seed of seeds(1, 100)) {
   test(`points on several shards are neither lost, doubled nor stale, seed ${seed}`, (t) => {
-    return replayable(seed, async () => {
-      const series = await SpreadSeries.start(t, { count: SHARDS, spread: 1, seed, delayMsMax: 3 });
+    return reportSeedOnFailure(seed, async () => {
+      const series = await SeriesShards.start(t, { count: SHARDS, spread: 1, seed, delayMsMax: 3 });
       const clients = ["m", "n", "o"].map((name) => new Client(series, name));
       const run = { isOver: false };
       const working = Promise.all(

@@ -13,7 +13,7 @@ import type { EncodedDelivery } from "../../src/engine/events/encoded-events.ts"
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { sleep } from "../../src/ports/sleep.ts";
 import { TopicShards } from "../support/spread-topics.ts";
-import { replayable, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, seeds } from "../support/torture.ts";
 
 const topics = ["a", "b", "c"];
 const STEPS = 60;
@@ -162,7 +162,7 @@ async function run(t: TestContext, seed: number, kills: boolean): Promise<void> 
 
 for (const seed of seeds(1, 30)) {
   test(`topics move, and each event is delivered once, seed ${seed}`, (t) =>
-    replayable(seed, () => run(t, seed, false)));
+    reportSeedOnFailure(seed, () => run(t, seed, false)));
   test(`topics move while processes are killed, seed ${seed}`, (t) =>
-    replayable(seed, () => run(t, seed, true)));
+    reportSeedOnFailure(seed, () => run(t, seed, true)));
 }

@@ -13,7 +13,7 @@ export interface ModelKey {
 }
 
 /** The modelled contents of one namespace. */
-export interface Space {
+export interface NamespaceModel {
   readonly keys: Map<string, ModelKey>;
   readonly zmap: Map<string, string>;
   /** The due time of each pending event, by id. */
@@ -22,21 +22,21 @@ export interface Space {
   readonly ids: Set<string>;
 }
 
-export class Refused extends Error {}
+export class CommandRejectedError extends Error {}
 
 export interface Command {
   readonly words: readonly string[];
   /** In a transaction, an "event" command applies at COMMIT and an "apart" command immediately. */
   readonly kind?: "event" | "apart";
-  readonly apply: (space: Space, now: number) => void;
+  readonly apply: (space: NamespaceModel, now: number) => void;
   readonly call?: (tx: CoreScope, namespace: string) => unknown;
 }
 
-export function emptySpace(): Space {
+export function emptyNamespaceModel(): NamespaceModel {
   return { keys: new Map(), zmap: new Map(), events: new Map(), ids: new Set() };
 }
 
-export function copySpace({ keys, zmap, events, ids }: Space): Space {
+export function copyNamespaceModel({ keys, zmap, events, ids }: NamespaceModel): NamespaceModel {
   return {
     keys: new Map(keys),
     zmap: new Map(zmap),
@@ -164,7 +164,7 @@ export class RandomCommands {
       call: (tx, space) => tx.keys(space).increment(key, by),
       apply: ({ keys }, now) => {
         const { value, expiry } = keyAt(keys, key, now) ?? { value: "0", expiry: 0 };
-        if (typeof value !== "string") throw new Refused();
+        if (typeof value !== "string") throw new CommandRejectedError();
         keys.set(key, { value: sumOf(value, by), expiry });
       },
     };
@@ -192,7 +192,7 @@ export class RandomCommands {
       words: ["RENAME", from, to],
       apply: ({ keys }, now) => {
         const found = keyAt(keys, from, now);
-        if (found === undefined) throw new Refused();
+        if (found === undefined) throw new CommandRejectedError();
         keys.delete(from);
         keys.set(to, found);
       },
@@ -233,9 +233,9 @@ export class RandomCommands {
       call: (tx, space) => tx.zmap(space).i64.increment(key, by),
       apply: ({ zmap }) => {
         const bytes = Buffer.from(zmap.get(key) ?? "\0".repeat(8), "latin1");
-        if (bytes.length !== 8) throw new Refused();
+        if (bytes.length !== 8) throw new CommandRejectedError();
         const sum = bytes.readBigInt64LE() + by;
-        if (sum > int64Max) throw new Refused();
+        if (sum > int64Max) throw new CommandRejectedError();
         bytes.writeBigInt64LE(sum);
         zmap.set(key, bytes.toString("latin1"));
       },
@@ -251,7 +251,7 @@ export class RandomCommands {
       words: ["EVENT.PUBLISH", "t", id, "AT", String(at), payload],
       call: (tx, space) => tx.eventsIn(space).publish({ topic: "t", id, at, payload }),
       apply: ({ events, ids }) => {
-        if (payload === "") throw new Refused();
+        if (payload === "") throw new CommandRejectedError();
         if (!events.has(id)) events.set(id, at);
         ids.add(id);
       },
@@ -282,28 +282,28 @@ export class RandomCommands {
 }
 
 function refuse(): never {
-  throw new Refused();
+  throw new CommandRejectedError();
 }
 
-function keyAt(keys: Space["keys"], key: string, now: number): ModelKey | undefined {
+function keyAt(keys: NamespaceModel["keys"], key: string, now: number): ModelKey | undefined {
   const found = keys.get(key);
   return found === undefined || (found.expiry !== 0 && found.expiry <= now) ? undefined : found;
 }
 
 /** Returns a copy of the hash, or an empty hash if the key does not exist. */
 function hashAt(
-  keys: Space["keys"],
+  keys: NamespaceModel["keys"],
   key: string,
   now: number,
 ): { readonly hash: Map<string, string>; readonly expiry: number } {
   const { value, expiry } = keyAt(keys, key, now) ?? { value: new Map(), expiry: 0 };
-  if (typeof value === "string") throw new Refused();
+  if (typeof value === "string") throw new CommandRejectedError();
   return { hash: new Map(value), expiry };
 }
 
 function sumOf(text: string, by: bigint): string {
-  if (!/^\d+$|^-[1-9]\d*$/.test(text)) throw new Refused();
+  if (!/^\d+$|^-[1-9]\d*$/.test(text)) throw new CommandRejectedError();
   const sum = BigInt(text) + by;
-  if (sum > int64Max || sum < -int64Max - 1n) throw new Refused();
+  if (sum > int64Max || sum < -int64Max - 1n) throw new CommandRejectedError();
   return String(sum);
 }

@@ -11,9 +11,14 @@ import { findKeysFaults } from "../../src/models/keys/check-keys.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { EngineFixture } from "../support/engine-fixture.ts";
 import { LocalRespClient } from "../support/local-resp-client.ts";
-import { replayable, rounds, seeds } from "../support/torture.ts";
-import { copySpace, emptySpace, RandomCommands, Refused } from "./transaction-model.ts";
-import type { Command, Space } from "./transaction-model.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
+import {
+  copyNamespaceModel,
+  emptyNamespaceModel,
+  RandomCommands,
+  CommandRejectedError,
+} from "./transaction-model.ts";
+import type { Command, NamespaceModel } from "./transaction-model.ts";
 
 /** A small record limit, so that a few commands fill a transaction, which may use half of it. */
 const RECORD_BYTES_MAX = 32 * 1024;
@@ -33,7 +38,7 @@ class Run {
   readonly #fixture: EngineFixture;
   readonly #random: SeededRandom;
   readonly #commands: RandomCommands;
-  readonly #model = new Map(spaces.map((name) => [name, emptySpace()]));
+  readonly #model = new Map(spaces.map((name) => [name, emptyNamespaceModel()]));
   readonly #story: string[] = [];
   #client: LocalRespClient;
 
@@ -81,7 +86,7 @@ class Run {
     this.#client = new LocalRespClient(this.#fixture.engine, this.#fixture.clock);
   }
 
-  async #multi(name: string, commands: readonly Command[]): Promise<Space | undefined> {
+  async #multi(name: string, commands: readonly Command[]): Promise<NamespaceModel | undefined> {
     await this.#client.call("MULTI");
     for (const { words } of commands) assert.equal(await this.#client.call(...words), "QUEUED");
     const space = this.#copy(name);
@@ -95,7 +100,7 @@ class Run {
     return space;
   }
 
-  async #begin(name: string, commands: readonly Command[]): Promise<Space | undefined> {
+  async #begin(name: string, commands: readonly Command[]): Promise<NamespaceModel | undefined> {
     await this.#client.call("BEGIN");
     const space = this.#copy(name);
     const later: Command[] = [];
@@ -121,7 +126,7 @@ class Run {
     return undefined;
   }
 
-  async #transact(name: string, commands: readonly Command[]): Promise<Space | undefined> {
+  async #transact(name: string, commands: readonly Command[]): Promise<NamespaceModel | undefined> {
     const space = this.#copy(name);
     const givesUp = this.#random.below(6) === 0;
     const run = (tx: CoreScope): void => {
@@ -135,20 +140,21 @@ class Run {
           this.#follow(space, command, `-${String(error)}`);
         }
       }
-      if (givesUp) throw new Refused("Given up");
+      if (givesUp) throw new CommandRejectedError("Given up");
     };
     try {
       await this.#fixture.engine.transact(run);
       return space;
     } catch (error) {
       if (error instanceof assert.AssertionError) throw error;
-      if (!(givesUp && error instanceof Refused)) assert.match(String(error), excusable);
+      if (!(givesUp && error instanceof CommandRejectedError))
+        assert.match(String(error), excusable);
       return undefined;
     }
   }
 
   /** Applies a command to the model, unless the database rejected it. */
-  #follow(space: Space, command: Command, answer: unknown): void {
+  #follow(space: NamespaceModel, command: Command, answer: unknown): void {
     const words = command.words.map((word) => (word.length > 20 ? `<${word.length}>` : word));
     const isRefused = typeof answer === "string" && /^-[A-Z]/.test(answer);
     this.#story.push(`  ${words.join(" ")}: ${isRefused ? answer : "done"}`);
@@ -161,13 +167,13 @@ class Run {
     return this.#fixture.now;
   }
 
-  #copy(name: string): Space {
-    return copySpace(this.#model.get(name) as Space);
+  #copy(name: string): NamespaceModel {
+    return copyNamespaceModel(this.#model.get(name) as NamespaceModel);
   }
 
   async #compare(name: string): Promise<void> {
     const { engine } = this.#fixture;
-    const { keys, zmap, events } = this.#model.get(name) as Space;
+    const { keys, zmap, events } = this.#model.get(name) as NamespaceModel;
     for (const [key, { expiry }] of keys) if (expiry !== 0 && expiry <= this.#now) keys.delete(key);
     const db = engine.namespace(name);
     const found = new Map<string, unknown>();
@@ -200,7 +206,7 @@ function isDone(run: () => void): boolean {
     run();
     return true;
   } catch (error) {
-    if (error instanceof Refused) return false;
+    if (error instanceof CommandRejectedError) return false;
     throw error;
   }
 }
@@ -211,7 +217,7 @@ function textsOf({ field, value }: { field: Buffer; value: Buffer }): readonly [
 
 test("transactions are atomic, and so is each command in them", async (t) => {
   for (const seed of seeds(6, 20)) {
-    await replayable(seed, async () => {
+    await reportSeedOnFailure(seed, async () => {
       const fixture = await EngineFixture.start(t, { recordBytesMax: RECORD_BYTES_MAX });
       await fixture.engine.namespaces.create("other");
       const run = new Run(fixture, seed);

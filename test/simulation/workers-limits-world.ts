@@ -11,7 +11,7 @@ import { Worker } from "../../src/engine/events/worker.ts";
 import type { GroupLimits, Limits } from "../../src/models/events/groups/group-limits.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
-import { quiet } from "../support/engine-fixture.ts";
+import { waitForIdle } from "../support/engine-fixture.ts";
 import { LoopbackNetwork } from "../support/loopback-network.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";
 
@@ -159,7 +159,7 @@ export class LimitsWorld {
 
   /** Kills the database, possibly in the middle of a write, and restarts it. */
   async kill(): Promise<void> {
-    await quiet(this.random.below(8));
+    await waitForIdle(this.random.below(8));
     this.#db = undefined;
     this.#network.down();
     for (const process of this.#processes) {
@@ -187,7 +187,7 @@ export class LimitsWorld {
   async #step(ms: number): Promise<void> {
     const clocks = new Set([this.#node.clock, ...this.#processes.map(({ clock }) => clock)]);
     await Promise.all(Array.from(clocks, (clock) => clock.advance(ms)));
-    await quiet();
+    await waitForIdle();
     if (this.#failure !== undefined) throw this.#failure;
   }
 
@@ -225,7 +225,7 @@ export class LimitsWorld {
 
   #check(run: Run): void {
     const { job, from } = run;
-    assert.ok(!job.isAcknowledged, `${shown([run])} starts after its ack() has resolved`);
+    assert.ok(!job.isAcknowledged, `${formatRuns([run])} starts after its ack() has resolved`);
     const lately = this.#declared.filter(({ until }) => until >= from - travelMs);
     const ofKey = this.runs.filter((each) => each.job.key === job.key);
     checkLimits(
@@ -280,13 +280,16 @@ function checkLimits(runs: readonly Run[], inForce: readonly Limits[]): void {
   const { from } = runs.at(-1) as Run;
   const running = runs.filter(({ isRunning }) => isRunning);
   const concurrency = Math.max(...inForce.map((each) => each.concurrency ?? Infinity));
-  assert.ok(running.length <= concurrency, `More than ${concurrency} at once: ${shown(running)}`);
+  assert.ok(
+    running.length <= concurrency,
+    `More than ${concurrency} at once: ${formatRuns(running)}`,
+  );
   const events = Math.max(...inForce.map(({ rate }) => rate?.events ?? Infinity));
   const perMs = inForce[0]?.rate?.perMs ?? 0;
   const started = runs.filter((each) => each.from > from - perMs + travelMs);
-  assert.ok(started.length <= events, `More than ${events} in ${perMs} ms: ${shown(started)}`);
+  assert.ok(started.length <= events, `More than ${events} in ${perMs} ms: ${formatRuns(started)}`);
 }
 
-function shown(runs: readonly Run[]): string {
+function formatRuns(runs: readonly Run[]): string {
   return runs.map(({ job, by, from }) => `${job.id} (${job.key}) in ${by.name} at ${from}`).join();
 }

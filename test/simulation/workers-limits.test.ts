@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 import { day, group, LimitsWorld } from "./workers-limits-world.ts";
 
 /** The number of active periods, which are days apart. */
@@ -58,5 +58,5 @@ async function finish(world: LimitsWorld): Promise<void> {
 }
 
 test("the limits of a group hold, and an acknowledged job never starts again", async () => {
-  for (const seed of seeds(2, 300)) await replayable(seed, () => run(seed));
+  for (const seed of seeds(2, 300)) await reportSeedOnFailure(seed, () => run(seed));
 });

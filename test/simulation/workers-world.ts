@@ -16,10 +16,10 @@ import type {
 import { Worker } from "../../src/engine/events/worker.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
-import { quiet } from "../support/engine-fixture.ts";
+import { waitForIdle } from "../support/engine-fixture.ts";
 import { LoopbackNetwork } from "../support/loopback-network.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";
-import { ForeignConsumer } from "./foreign-consumer.ts";
+import { ThirdPartyConsumer } from "./foreign-consumer.ts";
 
 export const topic = "t";
 export const group = "g";
@@ -35,7 +35,7 @@ const stepMs = 50;
 const never = new Promise<never>(() => {});
 
 /** The possible handler behaviours. Repeated entries are picked more often. */
-export const kinds = [
+export const handlerKinds = [
   "quick",
   "quick",
   "quick",
@@ -48,11 +48,11 @@ export const kinds = [
   /** The handler crashes its process. */
   "deadly",
 ] as const;
-export type Kind = (typeof kinds)[number];
-const survivable = kinds.filter((kind) => kind !== "deadly");
+export type HandlerKind = (typeof handlerKinds)[number];
+const survivable = handlerKinds.filter((kind) => kind !== "deadly");
 
 /** One run of a handler on an event. */
-export interface Run {
+export interface HandlerRun {
   readonly attempt: number;
   readonly from: number;
   readonly by: string;
@@ -71,10 +71,10 @@ export interface Run {
   isUnleased: boolean;
 }
 
-export interface WorkedEvent {
+export interface TrackedEvent {
   readonly id: string;
-  readonly kind: Kind;
-  readonly runs: Run[];
+  readonly kind: HandlerKind;
+  readonly runs: HandlerRun[];
   isAcknowledged: boolean;
 }
 
@@ -83,7 +83,7 @@ interface Consumer {
   readonly name: string;
   readonly clock: SimulatedClock;
   readonly isDeaf: boolean;
-  readonly runs: Set<Run>;
+  readonly runs: Set<HandlerRun>;
   /** Whether the process has died. */
   isGone: boolean;
   /** Closes the consumer and resolves when its handlers have finished. */
@@ -97,7 +97,7 @@ interface Consumer {
 export class WorkersWorld {
   readonly random: SeededRandom;
   readonly node: SimulatedNode;
-  readonly events = new Map<string, WorkedEvent>();
+  readonly events = new Map<string, TrackedEvent>();
   /** Whether the run has third-party consumers, whose activity the server can only infer. */
   readonly hasForeign: boolean;
   /** The restriction that keeps the database from being killed in this run, if any. */
@@ -147,7 +147,7 @@ export class WorkersWorld {
     await this.up();
     const batch = Array.from({ length: count }, () => {
       const id = `e${this.events.size}`;
-      const kind = this.#pick(this.#calm === "no deadly events" ? survivable : kinds);
+      const kind = this.#pick(this.#calm === "no deadly events" ? survivable : handlerKinds);
       this.events.set(id, { id, kind, runs: [], isAcknowledged: false });
       return { topic, id, at: this.now + this.random.below(3000), payload: kind };
     });
@@ -212,12 +212,12 @@ export class WorkersWorld {
     for (const { clock } of [...this.#consumers, ...this.#closing]) {
       if (clock !== this.node.clock) await clock.advance(stepMs);
     }
-    await quiet();
+    await waitForIdle();
   }
 
   #local(name: string, concurrency: number): Consumer {
     const { clock } = this.node;
-    const runs = new Set<Run>();
+    const runs = new Set<HandlerRun>();
     const options = { topic, group, concurrency, timeoutMs: handlerTimeoutMs, onFailure: () => {} };
     const own = { name, clock, runs, isDeaf: false, isGone: false };
     const consumer = { ...own, close: () => worker.close(), cut: () => {}, end: () => {} };
@@ -241,7 +241,7 @@ export class WorkersWorld {
       timeoutMs: handlerTimeoutMs,
       onFailure: nothing,
     };
-    const own = { name, clock, runs: new Set<Run>(), isDeaf: false, isGone: false };
+    const own = { name, clock, runs: new Set<HandlerRun>(), isDeaf: false, isGone: false };
     const consumer = { ...own, close: () => worker.close(), cut, end };
     const parts = { clock, subscribe, warn: nothing, onClosed: nothing };
     const worker = new Worker(options, (event) => this.#handle(consumer, event), parts);
@@ -253,8 +253,8 @@ export class WorkersWorld {
     const { calls, cut, end } = this.#network.connect();
     const credits = this.random.below(2) === 0 ? 0 : concurrency + this.random.below(20);
     const options = { calls, clock, concurrency, credits, topic, group };
-    const client = new ForeignConsumer(options, (event) => this.#handle(consumer, event));
-    const own = { name, clock, runs: new Set<Run>(), isDeaf: true, isGone: false };
+    const client = new ThirdPartyConsumer(options, (event) => this.#handle(consumer, event));
+    const own = { name, clock, runs: new Set<HandlerRun>(), isDeaf: true, isGone: false };
     const consumer = { ...own, close: () => client.close(), cut, end };
     return consumer;
   }
@@ -267,7 +267,7 @@ export class WorkersWorld {
     if (consumer.isGone) return never;
     const worked = this.events.get(event.id);
     assert.ok(worked !== undefined);
-    const run: Run = {
+    const run: HandlerRun = {
       attempt: event.attempt,
       from: this.now,
       by: consumer.name,
@@ -275,7 +275,7 @@ export class WorkersWorld {
       isLocal: consumer.clock === this.node.clock,
       to: undefined,
       killedAt: undefined,
-      isUnnoticed: consumer.clock !== this.node.clock && this.#isAway(),
+      isUnnoticed: consumer.clock !== this.node.clock && this.#mayBeReconnecting(),
       isUnleased: false,
       isGivenUp: false,
     };
@@ -293,7 +293,7 @@ export class WorkersWorld {
     }
   }
 
-  async #work(consumer: Consumer, { kind }: WorkedEvent, attempt: number): Promise<void> {
+  async #work(consumer: Consumer, { kind }: TrackedEvent, attempt: number): Promise<void> {
     const sleep = (ms: number) => new Promise<void>((resolve) => consumer.clock.after(ms, resolve));
     await sleep(this.random.below(100));
     // Third-party clients do not request more time.
@@ -311,7 +311,7 @@ export class WorkersWorld {
   }
 
   /** Reports whether remote consumers may still be reconnecting after the last kill. */
-  #isAway(): boolean {
+  #mayBeReconnecting(): boolean {
     return this.now < this.#startAt + reconnectMsMax;
   }
 
@@ -321,7 +321,7 @@ export class WorkersWorld {
     consumer.isGone = true;
     for (const run of consumer.runs) {
       if (!run.isGivenUp) run.killedAt = this.now;
-      run.isUnnoticed ||= !run.isLocal && this.#isAway();
+      run.isUnnoticed ||= !run.isLocal && this.#mayBeReconnecting();
       run.isGivenUp = true;
     }
   }
@@ -344,7 +344,7 @@ export class WorkersWorld {
 }
 
 /** Asserts that no other running handler believes that it owns the event. */
-function checkAlone({ id, kind, runs }: WorkedEvent, run: Run): void {
+function checkAlone({ id, kind, runs }: TrackedEvent, run: HandlerRun): void {
   if (run.isDeaf) return;
   const other = runs.find(({ to, isGivenUp, isDeaf, isUnleased }) => {
     return to === undefined && !isGivenUp && !isDeaf && !isUnleased;

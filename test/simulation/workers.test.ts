@@ -1,9 +1,9 @@
 /** Every job must be completed once, with any mix of workers and worker failures. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { replayable, rounds, seeds } from "../support/torture.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 import { group, maxAttempts, topic, WorkersWorld } from "./workers-world.ts";
-import type { WorkedEvent } from "./workers-world.ts";
+import type { TrackedEvent } from "./workers-world.ts";
 
 /** The simulated time allowed per event for all work to finish. */
 const patienceMs = 60_000;
@@ -50,7 +50,7 @@ async function finish(world: WorkersWorld): Promise<void> {
 }
 
 function check(
-  { id, kind, runs }: WorkedEvent,
+  { id, kind, runs }: TrackedEvent,
   end: {
     readonly state: string | undefined;
     readonly attempts: number | undefined;
@@ -75,5 +75,5 @@ function check(
 }
 
 test("every event is completed, or becomes a dead letter after its last attempt", async () => {
-  for (const seed of seeds(10, 1000)) await replayable(seed, () => run(seed));
+  for (const seed of seeds(10, 1000)) await reportSeedOnFailure(seed, () => run(seed));
 });

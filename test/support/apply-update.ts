@@ -20,11 +20,11 @@ export interface UpdateOptions extends Partial<QueryContext> {
 }
 
 /** The current time in these tests: 2024-01-31 at noon UTC. */
-export const now = Date.UTC(2024, 0, 31, 12);
+export const updateTestTime = Date.UTC(2024, 0, 31, 12);
 
-export function updateOf(update: string, options: UpdateOptions = {}): Update {
+export function compileJsonUpdate(update: string, options: UpdateOptions = {}): Update {
   const { filter = "{}", arrayFilters, ...context } = options;
-  const query = { now, ...context };
+  const query = { now: updateTestTime, ...context };
   return compileUpdate(parseExtendedJson(update) as BsonDocument | BsonArray, {
     ...query,
     filter: compileFilter(parseExtendedDocument(filter, { isQuery: true }), query),
@@ -45,7 +45,7 @@ export function applyUpdate(document: string, update: string, options?: UpdateOp
 export function upsert(filter: string, update: string, options?: UpdateOptions): string {
   return answerOf(() => {
     const newId = (): ObjectId => new ObjectId("0".repeat(24));
-    return printExtendedJson(updateOf(update, { ...options, filter }).insert(newId));
+    return printExtendedJson(compileJsonUpdate(update, { ...options, filter }).insert(newId));
   });
 }
 
@@ -69,7 +69,7 @@ function changeOf(
   update: string,
   options: UpdateOptions | undefined,
 ): ChangedDocument | undefined {
-  return updateOf(update, options).apply(encodeDocument(parseExtendedDocument(document)));
+  return compileJsonUpdate(update, options).apply(encodeDocument(parseExtendedDocument(document)));
 }
 
 function answerOf(act: () => string): string {
@@ -92,7 +92,7 @@ export function checkUpdates(cases: readonly UpdateCase[], options?: UpdateOptio
 }
 
 /** Asserts that each invalid update fails with the given error. */
-export function checkRefusals(
+export function checkInvalidUpdates(
   refusals: Readonly<Record<string, string>>,
   options?: UpdateOptions,
 ): void {

@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 
 export type Headers = Readonly<Record<string, string | undefined>>;
 
-export interface Answered {
+export interface PageResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly bytes: Buffer;
@@ -14,7 +14,7 @@ export interface Answered {
 }
 
 /** A simulated browser page that stores its cookie. By default it acts as the web console. */
-export class Page {
+export class BrowserPage {
   /** The value of the Cookie request header. */
   cookie: string | undefined;
   readonly #server: string;
@@ -27,16 +27,16 @@ export class Page {
   }
 
   /** Returns another page with the same cookie, as in a second tab of the browser. */
-  beside(headers: Headers, server = this.#server): Page {
-    return new Page(server, headers, this.cookie);
+  beside(headers: Headers, server = this.#server): BrowserPage {
+    return new BrowserPage(server, headers, this.cookie);
   }
 
-  logIn(user: string, password: string): Promise<Answered> {
+  logIn(user: string, password: string): Promise<PageResponse> {
     return this.ask("POST /session", { user, password });
   }
 
   /** Sends a request such as "GET /session" and reads the response. Objects are sent as JSON. */
-  async ask(line: string, body?: object | string): Promise<Answered> {
+  async ask(line: string, body?: object | string): Promise<PageResponse> {
     const response = await this.open(line, body);
     const { statusCode: status = 0, headers } = response;
     const bytes = await buffer(response);
@@ -49,11 +49,11 @@ export class Page {
     return (await this.ask(line, body)).status;
   }
 
-  command(...command: readonly (string | number)[]): Promise<Answered> {
+  command(...command: readonly (string | number)[]): Promise<PageResponse> {
     return this.ask("POST /api/v1/command", { command });
   }
 
-  query(text: string, method = "POST"): Promise<Answered> {
+  query(text: string, method = "POST"): Promise<PageResponse> {
     return this.ask(`${method} /query?db=db&q=${encodeURIComponent(text)}`);
   }
 
@@ -71,6 +71,6 @@ export class Page {
   }
 }
 
-export function basic(user: string, password: string): Headers {
+export function basicAuthHeaders(user: string, password: string): Headers {
   return { authorization: `Basic ${Buffer.from(`${user}:${password}`).toString("base64")}` };
 }

@@ -6,7 +6,7 @@ import { readReplies } from "./resp-reader.ts";
 import type { Reply } from "./resp-reader.ts";
 
 /** A reply as plain values. Errors become strings that start with "-", and JSON is parsed. */
-export type Said = unknown;
+export type PlainReply = unknown;
 
 export class BucketClient {
   readonly connection: RespConnection;
@@ -24,7 +24,7 @@ export class BucketClient {
   }
 
   /** Sends a command; objects become JSON. */
-  async ask(...words: readonly unknown[]): Promise<Said> {
+  async ask(...words: readonly unknown[]): Promise<PlainReply> {
     const texts = words.map((word) => {
       if (Buffer.isBuffer(word)) return word.toString("latin1");
       const text = typeof word === "object" ? JSON.stringify(word) : String(word);
@@ -32,18 +32,18 @@ export class BucketClient {
     });
     this.connection.ask(texts, ["ECHO", "said"]);
     const [reply] = readReplies(await this.connection.match(/\$4\r\nsaid\r\n$/));
-    return said(reply as Reply);
+    return toPlainReply(reply as Reply);
   }
 
   /** Returns the documents that match a query, without their _id. */
-  async find(bucket: string, query: object, ...options: readonly unknown[]): Promise<Said> {
+  async find(bucket: string, query: object, ...options: readonly unknown[]): Promise<PlainReply> {
     const reply = await this.ask("BUCKET.QUERY", bucket, query, ...options);
     const { entries } = reply as { readonly entries?: readonly Record<string, unknown>[] };
     return entries?.map(({ _id, ...rest }) => rest) ?? reply;
   }
 }
 
-function said(reply: Reply): Said {
+function toPlainReply(reply: Reply): PlainReply {
   if (reply.type === "null") return null;
   if ("text" in reply) {
     const { type } = reply;
@@ -52,7 +52,7 @@ function said(reply: Reply): Said {
     if (type === "number") return /^[tf]$/.test(text) ? text === "t" : Number(text);
     return /^[[{]/.test(text) ? (JSON.parse(text) as unknown) : text;
   }
-  const items = reply.items.map(said);
+  const items = reply.items.map(toPlainReply);
   if (reply.type !== "map") return items;
   const names = items.filter((_, at) => at % 2 === 0).map(String);
   return Object.fromEntries(names.map((name, at) => [name, items[2 * at + 1]]));

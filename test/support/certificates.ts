@@ -12,7 +12,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 
 /** A certificate and its private key, in PEM format. */
-export interface Issued {
+export interface IssuedCertificate {
   readonly cert: string;
   readonly key: string;
 }
@@ -29,7 +29,7 @@ const day = 86_400_000;
 const sequence = 0x30;
 const objectId = { ecdsa: "2a8648ce3d040302", name: "550403", basic: "551d13", hosts: "551d11" };
 
-export class Authority {
+export class CertificateAuthority {
   readonly #name: string;
   readonly #keys = generateKeyPairSync("ec", { namedCurve: "P-256" });
   /** The self-signed certificate of the authority. */
@@ -40,7 +40,7 @@ export class Authority {
     this.cert = this.#certify(name, this.#keys.publicKey, { isAuthority: true });
   }
 
-  issue(options: CertificateOptions = {}): Issued {
+  issue(options: CertificateOptions = {}): IssuedCertificate {
     const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
     const key = privateKey.export({ type: "pkcs8", format: "pem" }).toString();
     return { cert: this.#certify("localhost", publicKey, options), key };
@@ -113,7 +113,7 @@ function extension(id: string, value: Buffer): Buffer {
 }
 
 /** Writes PEM files to a directory that is removed after the test, and returns their paths. */
-export function writeFiles<Files extends object>(
+export function writePemFiles<Files extends object>(
   t: TestContext,
   files: Files,
 ): { readonly [Name in keyof Files]: string } {

@@ -4,20 +4,20 @@
  */
 
 /** Options with a long timeout, for connectNats() and similar functions. */
-export const patient = { timeoutMs: 10_000 } as const;
+export const longTimeoutOptions = { timeoutMs: 10_000 } as const;
 
 /** The lease in tests that never kill or pause a leader. A handover does not wait for it. */
 const steadyLease = "30s";
-export const steadyFlags: readonly string[] = flagsWith(steadyLease);
-export const steadyEnvironment = {
+export const longLeaseFlags: readonly string[] = flagsWith(steadyLease);
+export const longLeaseEnvironment = {
   CRONOS_CLUSTER_LEASE: steadyLease,
-  CRONOS_CLUSTER_TIMEOUT: `${patient.timeoutMs}ms`,
+  CRONOS_CLUSTER_TIMEOUT: `${longTimeoutOptions.timeoutMs}ms`,
 };
 
 /** Flags for failover tests. Each failover waits for the lease, so it only just covers a stall. */
 export const failoverFlags: readonly string[] = flagsWith("8s");
 
 function flagsWith(lease: string): string[] {
-  const timeout = `--cluster-timeout=${patient.timeoutMs}ms`;
+  const timeout = `--cluster-timeout=${longTimeoutOptions.timeoutMs}ms`;
   return [`--cluster-lease=${lease}`, timeout, "--cluster-align-timeout=2m"];
 }

@@ -26,7 +26,7 @@ interface Copy {
   catchUp(): void;
 }
 
-export class CopiedNode {
+export class ReplicaNode {
   readonly #all: SimulatedShards;
   readonly #copies: Copy[] = [];
 
@@ -35,8 +35,8 @@ export class CopiedNode {
   }
 
   /** Starts a node that is the leader of shard `led` and a follower of all other shards. */
-  static async start(t: TestContext, all: SimulatedShards, led?: number): Promise<CopiedNode> {
-    const node = new CopiedNode(all);
+  static async start(t: TestContext, all: SimulatedShards, led?: number): Promise<ReplicaNode> {
+    const node = new ReplicaNode(all);
     const { time: clock, random } = all;
     const network = new SimulatedNetwork({ clock, random, delayMsMax: 0 });
     const onFault = (fault: unknown): void => void all.faults.push(fault);

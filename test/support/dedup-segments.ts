@@ -8,14 +8,14 @@ import { DedupTable } from "../../src/models/events/dedup/dedup-table.ts";
 import type { RowStore } from "./row-store.ts";
 
 /** The index entry of one event id. All entries belong to partition 3. */
-export interface Entry {
+export interface DedupEntry {
   readonly hash1: number;
   readonly hash2: number;
   readonly offset: number;
 }
 
 /** Returns `count` entries with well-distributed hashes and offsets starting at `first`. */
-export function spreadEntries(first: number, count: number): Entry[] {
+export function hashedEntries(first: number, count: number): DedupEntry[] {
   return Array.from({ length: count }, (_, k) => {
     const offset = first + k;
     return { hash1: mixHash1(1, offset), hash2: mixHash2(1, offset), offset };
@@ -23,7 +23,7 @@ export function spreadEntries(first: number, count: number): Entry[] {
 }
 
 /** Returns a source that yields the entries in sorted order. */
-export function source(entries: readonly Entry[]): EntrySource {
+export function sortedEntrySource(entries: readonly DedupEntry[]): EntrySource {
   const table = new DedupTable();
   for (const { hash1, hash2, offset } of entries) {
     assert.ok(table.add(hash1, hash2, 3, offset));
@@ -45,7 +45,11 @@ export function writeSegment(store: RowStore, id: number, from: EntrySource): De
 }
 
 /** Returns the offsets of all entries in the segment that have the given hashes. */
-export function offsets(store: RowStore, segment: DedupSegment, { hash1, hash2 }: Entry): number[] {
+export function findOffsets(
+  store: RowStore,
+  segment: DedupSegment,
+  { hash1, hash2 }: DedupEntry,
+): number[] {
   const found: number[] = [];
   segment.candidates([hash1, hash2], store, (partition, offset) => {
     assert.equal(partition, 3);

@@ -1,8 +1,8 @@
 /** Compares queries on a collection divided into three parts with queries on an undivided copy. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { documentsDatabase, numbered } from "./documents-database.ts";
-import { bson, documentOf, encoded, plain } from "./documents-fixture.ts";
+import { documentsDatabase, numberedDocuments } from "./documents-database.ts";
+import { bson, documentOf, encodeObject, toPlain } from "./documents-fixture.ts";
 import { must } from "../../src/base/assert.ts";
 import { readDocument } from "../../src/bson/read.ts";
 import type { BsonArray } from "../../src/bson/types.ts";
@@ -15,7 +15,7 @@ import { splitFind } from "../../src/mql/divided/split-find.ts";
 import type { FullFindRequest } from "../../src/mql/divided/split-find.ts";
 import { splitPipeline } from "../../src/mql/divided/split-pipeline.ts";
 
-const rows = numbered(40, (id) => ({
+const rows = numberedDocuments(40, (id) => ({
   a: id % 4,
   ...(id % 5 > 0 && { n: [id, BigInt(id), id / 4, null, "text"][(id % 7) % 5] }),
   tags: ["x", "y", "z"].slice(id % 4),
@@ -27,10 +27,10 @@ const indexes = [{ words: "text" }, { place: "2d" }].map((key) => ({ key: docume
 const vector = { name: "v", field: "place", dimensions: 2, distance: "euclidean" } as const;
 
 function shown(steps: Steps<Buffer>): unknown[] {
-  return Array.from(resultsWithoutPauses(steps), (row) => plain(readDocument(row)));
+  return Array.from(resultsWithoutPauses(steps), (row) => toPlain(readDocument(row)));
 }
 
-export async function dividedQueries(t: TestContext) {
+export async function dividedQueryChecker(t: TestContext) {
   const { documents, session, engine } = await documentsDatabase();
   t.after(() => engine.close());
   for (const bucket of ["whole", ...parts]) {
@@ -39,7 +39,7 @@ export async function dividedQueries(t: TestContext) {
       ...indexes,
       vectorIndexRequest(vector),
     ]);
-    await documents.insert(session.context, { bucket, documents: own.map(encoded) });
+    await documents.insert(session.context, { bucket, documents: own.map(encodeObject) });
   }
   await session.settled();
   const ask = async (bucket: string, request: FullFindRequest | { pipeline: BsonArray }) => {

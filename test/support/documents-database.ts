@@ -14,7 +14,7 @@ import type { Session } from "../../src/engine/sessions/session.ts";
 import type { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import { mongoCodeOf } from "../../src/mql/mql-error.ts";
 import type { Clock } from "../../src/ports/clock.ts";
-import { allOf, bson, documentOf, encoded } from "./documents-fixture.ts";
+import { drainCursor, bson, documentOf, encodeObject } from "./documents-fixture.ts";
 import { memoryEngine } from "./memory-engine.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -47,9 +47,9 @@ export async function documentsDatabase(
     documents,
     session,
     insert: async (...rows) =>
-      documents.insert(session.context, { bucket, documents: rows.map(encoded) }),
+      documents.insert(session.context, { bucket, documents: rows.map(encodeObject) }),
     find: async (filter = {}, from = bucket) => {
-      return allOf(
+      return drainCursor(
         await documents.find(session.context, { bucket: from, filter: documentOf(filter) }),
       );
     },
@@ -64,17 +64,20 @@ export async function documentsDatabase(
     },
     aggregate: async (...stages) => {
       const pipeline = bson(stages) as BsonArray;
-      return allOf(await documents.aggregate(session.context, { bucket, pipeline }));
+      return drainCursor(await documents.aggregate(session.context, { bucket, pipeline }));
     },
   };
 }
 
 /** Returns a predicate for assert.throws() or assert.rejects() that matches a MongoDB code. */
-export function isCode(code: number): (error: unknown) => boolean {
+export function hasMongoCode(code: number): (error: unknown) => boolean {
   return (error) => mongoCodeOf(error) === code;
 }
 
 /** Returns `count` documents whose _id values count up from 0. */
-export function numbered(count: number, fieldsOf: (id: number) => Fields = () => ({})): Fields[] {
+export function numberedDocuments(
+  count: number,
+  fieldsOf: (id: number) => Fields = () => ({}),
+): Fields[] {
   return Array.from({ length: count }, (_, id) => ({ _id: id, ...fieldsOf(id) }));
 }

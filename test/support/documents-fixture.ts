@@ -15,23 +15,26 @@ export function documentOf(fields: Readonly<Record<string, unknown>>): BsonDocum
   return new Map(Object.entries(fields).map(([name, value]) => [name, bson(value)]));
 }
 
-export function encoded(fields: Readonly<Record<string, unknown>>): Buffer {
+export function encodeObject(fields: Readonly<Record<string, unknown>>): Buffer {
   return encodeDocument(documentOf(fields));
 }
 
 /** Converts BSON documents to plain objects. This is the inverse of bson(). */
-export function plain(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(plain);
+export function toPlain(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(toPlain);
   if (!(value instanceof Map)) return value;
-  return Object.fromEntries(Array.from(value, ([name, each]) => [name, plain(each)]));
+  return Object.fromEntries(Array.from(value, ([name, each]) => [name, toPlain(each)]));
 }
 
 /** Reads the remaining documents of a cursor and closes it. */
-export async function allOf(cursor: DocumentCursor, count = 100): Promise<readonly unknown[]> {
+export async function drainCursor(
+  cursor: DocumentCursor,
+  count = 100,
+): Promise<readonly unknown[]> {
   const documents: unknown[] = [];
   while (!cursor.isExhausted) {
     for (const each of await cursor.next(count, 1_000_000)) {
-      documents.push(plain(readDocument(each)));
+      documents.push(toPlain(readDocument(each)));
     }
   }
   cursor.close();

@@ -29,7 +29,7 @@ import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory
 export const T0 = Date.UTC(2030, 0, 1);
 
 /** The number of event loop ticks that pending requests need to complete. */
-const turnsUntilQuiet = 12;
+const ticksUntilIdle = 12;
 
 export interface FixtureOptions {
   readonly settings?: Partial<EngineSettings>;
@@ -42,7 +42,7 @@ export interface FixtureOptions {
 }
 
 /** Runs the event loop until pending work is done, without advancing simulated time. */
-export async function quiet(turns = turnsUntilQuiet): Promise<void> {
+export async function waitForIdle(turns = ticksUntilIdle): Promise<void> {
   for (let turn = 0; turn < turns; turn++) await new Promise((resolve) => setImmediate(resolve));
 }
 
@@ -108,7 +108,7 @@ export class EngineFixture {
   /** Advances the clock and waits for the work that this triggers. */
   async advance(ms: number): Promise<void> {
     await this.clock.advance(ms);
-    await quiet();
+    await waitForIdle();
   }
 
   /**
@@ -120,13 +120,13 @@ export class EngineFixture {
     const request = { topic: "t", group: "g", batchSize: 1, credits: 1000, handlers: 1000 };
     const asked = { ...request, ...options };
     inbox.subscription = await this.events.subscribeEncoded(asked, inbox);
-    await quiet();
+    await waitForIdle();
     return inbox;
   }
 
   /** Waits until due events are handled and requests are done. */
   quiet(): Promise<void> {
-    return quiet();
+    return waitForIdle();
   }
 
   /** Makes the next append fail with `error`. The log is usable again 250 ms later. */
@@ -142,7 +142,7 @@ export class EngineFixture {
       // Appends that are still in flight are lost.
       this.log.failNext(new CronosError("IO", "Killed"));
       this.log.release();
-      await quiet();
+      await waitForIdle();
       await this.log.recover();
     } else this.log.release();
     this.#engine = undefined;
@@ -177,12 +177,12 @@ export class EngineFixture {
       release: async () => {},
       freeBytes: async () => 0,
     });
-    await quiet();
+    await waitForIdle();
   }
 }
 
 /** An event that an inbox received, with the details of its delivery. */
-export interface Received extends StoredEvent {
+export interface ReceivedEvent extends StoredEvent {
   readonly deliveryId: string;
   readonly attempt: number;
   readonly ackTimeoutMs: number;
@@ -192,7 +192,7 @@ export interface Received extends StoredEvent {
 export class Inbox implements EncodedSubscriber {
   readonly deliveries: EncodedDelivery[] = [];
   /** All received events, in order of arrival. */
-  readonly received: Received[] = [];
+  readonly received: ReceivedEvent[] = [];
   /** The return value of deliver(). Set it to false to simulate a full socket. */
   hasRoom = true;
   /** Whether deliveries are acknowledged immediately. */
@@ -232,7 +232,7 @@ export class Inbox implements EncodedSubscriber {
   }
 
   /** Returns the events received so far and clears the inbox. */
-  take(): readonly Received[] {
+  take(): readonly ReceivedEvent[] {
     this.deliveries.length = 0;
     return this.received.splice(0);
   }
@@ -241,30 +241,30 @@ export class Inbox implements EncodedSubscriber {
   async ackAll(): Promise<void> {
     const ids = new Set(this.take().map(({ deliveryId }) => deliveryId));
     await Promise.all(Array.from(ids, (id) => this.subscription.ack(id)));
-    await quiet();
+    await waitForIdle();
   }
 
   async nackAll(error: string): Promise<void> {
     const ids = new Set(this.take().map(({ deliveryId }) => deliveryId));
     await Promise.all(Array.from(ids, (id) => this.subscription.nack(id, error)));
-    await quiet();
+    await waitForIdle();
   }
 
-  async ack(received: Received | undefined): Promise<void> {
+  async ack(received: ReceivedEvent | undefined): Promise<void> {
     if (received === undefined) throw new Error("Nothing was received");
     await this.subscription.ack(received.deliveryId);
-    await quiet();
+    await waitForIdle();
   }
 
-  async nack(received: Received | undefined, error = ""): Promise<void> {
+  async nack(received: ReceivedEvent | undefined, error = ""): Promise<void> {
     if (received === undefined) throw new Error("Nothing was received");
     await this.subscription.nack(received.deliveryId, error);
-    await quiet();
+    await waitForIdle();
   }
 
   async close(): Promise<void> {
     await this.subscription.close();
-    await quiet();
+    await waitForIdle();
   }
 }
 

@@ -15,7 +15,7 @@ export async function openTopic(t: TestContext) {
 }
 
 /** Creates one event in each state. The result includes the delivery of the running event. */
-export async function oneOfEach(t: TestContext) {
+export async function createEventInEachState(t: TestContext) {
   const { db, publish } = await openTopic(t);
   const subscription = db.events.subscribe({ topic, group });
   const iterator = subscription[Symbol.asyncIterator]();
@@ -45,7 +45,7 @@ export async function oneOfEach(t: TestContext) {
 }
 
 /** The expected state of each event, by id. The event `nobody` does not exist. */
-export const states: Readonly<Record<string, EventState | undefined>> = {
+export const expectedStates: Readonly<Record<string, EventState | undefined>> = {
   later: "pending",
   waiting: "ready",
   failed: "retrying",
@@ -54,4 +54,4 @@ export const states: Readonly<Record<string, EventState | undefined>> = {
   dead: "dead",
   nobody: undefined,
 };
-export const ids = Object.keys(states);
+export const eventIds = Object.keys(expectedStates);

@@ -37,7 +37,7 @@ const topicDefaults: TopicSettings = {
 };
 
 /** The position at which an event was stored. */
-export interface StoredPlace {
+export interface StoredEventPosition {
   readonly partition: number;
   readonly offset: number;
 }
@@ -84,7 +84,7 @@ export class EventsShard {
   }
 
   /** Publishes one batch and returns the position of each event. */
-  publish(events: readonly EventFields[]): Promise<StoredPlace[]> {
+  publish(events: readonly EventFields[]): Promise<StoredEventPosition[]> {
     const { list } = this.model;
     return this.shard.execute((tx) => {
       list.encodeAll(events);

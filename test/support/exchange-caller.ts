@@ -40,11 +40,15 @@ export function openExchange(t: TestContext, address: string) {
   };
 }
 
-export function opening(call: number, rpc: string, metadata = ""): Partial<WireEnvelope> {
+export function openCallEnvelope(call: number, rpc: string, metadata = ""): Partial<WireEnvelope> {
   return { call, kind: "OPEN", bytes: Buffer.from(`/cronos_db.${rpc}`), metadata };
 }
 
 /** Returns the envelopes that make up a call with a single request. */
-export function asking(call: number, rpc: string, bytes: Buffer): Partial<WireEnvelope>[] {
-  return [opening(call, rpc), { call, kind: "MESSAGE", bytes }, { call, kind: "END" }];
+export function unaryCallEnvelopes(
+  call: number,
+  rpc: string,
+  bytes: Buffer,
+): Partial<WireEnvelope>[] {
+  return [openCallEnvelope(call, rpc), { call, kind: "MESSAGE", bytes }, { call, kind: "END" }];
 }

@@ -97,7 +97,7 @@ const DEPTH_MAX = 4;
 const known = new Map<string, fc.Arbitrary<BsonValue>>();
 
 /** Generates expressions that usually evaluate to the given kind. */
-export function expressionsOf(kind = "any", depth = 0): fc.Arbitrary<BsonValue> {
+export function randomExpressions(kind = "any", depth = 0): fc.Arbitrary<BsonValue> {
   const key = `${kind} ${depth}`;
   const made = known.get(key) ?? makeExpressions(kind, depth);
   known.set(key, made);
@@ -105,7 +105,7 @@ export function expressionsOf(kind = "any", depth = 0): fc.Arbitrary<BsonValue> 
 }
 
 function makeExpressions(kind: string, depth: number): fc.Arbitrary<BsonValue> {
-  const inner = (other: string) => expressionsOf(other, depth + 1);
+  const inner = (other: string) => randomExpressions(other, depth + 1);
   if (kind === "arrays") return fc.array(inner("array"), { minLength: 1, maxLength: 3 });
   if (kind === "variables") return inner("any").map((value) => new Map([["value", value]]));
   if (kind === "branches") {

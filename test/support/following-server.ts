@@ -17,7 +17,7 @@ import { memoryEngine } from "./memory-engine.ts";
 import { RespConnection } from "./resp-connection.ts";
 import { until } from "./until.ts";
 
-export async function followingServer(t: TestContext) {
+export async function startLeaderAndFollower(t: TestContext) {
   const clock = new RealClock();
   const log = (): void => {};
   const names = ["grpc-addr", "http-addr", "resp-addr"];

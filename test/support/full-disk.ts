@@ -2,11 +2,11 @@
 import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import type { ShardOptions } from "../../src/shard/shard-options.ts";
 import { MemoryTreeStorage } from "../../src/store/memory/memory-tree.ts";
-import { hasCode, openTestShard, turn } from "./test-shard.ts";
+import { hasCode, openTestShard, nextTick } from "./test-shard.ts";
 import type { TestShard } from "./test-shard.ts";
 
 export const KiB = 1024;
-export const isFull = hasCode("DISK_FULL");
+export const isDiskFullError = hasCode("DISK_FULL");
 
 export class TestDisk {
   totalBytes = 1024 * KiB;
@@ -39,13 +39,13 @@ export class TestDisk {
   }
 }
 
-export function put({ shard }: TestShard, key: string, size = 4 * KiB): Promise<void> {
+export function putSizedRow({ shard }: TestShard, key: string, size = 4 * KiB): Promise<void> {
   return shard.execute((tx) => void tx.reserve(key, size).fill("v"));
 }
 
-export async function settle({ clock }: TestShard, ms = 1000): Promise<void> {
+export async function advanceAndSettle({ clock }: TestShard, ms = 1000): Promise<void> {
   for (let passed = 0; passed < ms; passed += 250) {
     await clock.advance(250);
-    for (let n = 0; n < 20; n++) await turn();
+    for (let n = 0; n < 20; n++) await nextTick();
   }
 }

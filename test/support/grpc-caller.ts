@@ -84,7 +84,7 @@ export class GrpcCaller {
 }
 
 /** Returns the next message of a stream as a plain object. */
-export async function nextOf(stream: ClientReadableStream<object>): Promise<Message> {
+export async function nextStreamMessage(stream: ClientReadableStream<object>): Promise<Message> {
   const [message] = await once(stream, "data");
   return { ...(message as Message) };
 }

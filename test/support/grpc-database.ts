@@ -11,13 +11,13 @@ import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { listenGrpc } from "../../src/protocols/grpc/listen.ts";
 import type { GrpcListenOptions } from "../../src/protocols/grpc/listen.ts";
 import { GrpcCaller } from "./grpc-caller.ts";
-import { layoutEngine } from "./layout-engine.ts";
+import { openEngineWithTestLayout } from "./layout-engine.ts";
 import { testLayout } from "./test-layout.ts";
 
 async function openMemory() {
   if (testLayout === undefined) return open(":memory:");
   const clock = new SimulatedClock();
-  return Object.assign((await layoutEngine(clock)).engine, { clock });
+  return Object.assign((await openEngineWithTestLayout(clock)).engine, { clock });
 }
 
 export async function serveDatabase(

@@ -1,22 +1,22 @@
 /** Serves the document routes of an in-memory database over a real HTTP connection. */
 import assert from "node:assert/strict";
-import { layoutEngine } from "./layout-engine.ts";
+import { openEngineWithTestLayout } from "./layout-engine.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
 import { HttpDocuments } from "../../src/protocols/http/documents/http-documents.ts";
 import { listenHttp } from "../../src/protocols/http/http-server.ts";
 import { routes } from "../../src/protocols/http/routes.ts";
 
-export interface AskOptions {
+export interface DocumentRequestOptions {
   readonly method?: string;
   /** The request body. A string is sent unchanged, and any other value as JSON. */
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-export async function httpDocuments() {
+export async function serveHttpDocuments() {
   const clock = new RealClock();
-  const { engine } = await layoutEngine(clock);
+  const { engine } = await openEngineWithTestLayout(clock);
   const documents = new HttpDocuments({ engine, clock, random: new RealRandom() });
   const listener = await listenHttp({
     host: "127.0.0.1",
@@ -34,7 +34,7 @@ export async function httpDocuments() {
     },
     onFault: (fault) => assert.fail(fault),
   });
-  const fetchPath = (path: string, options: AskOptions = {}): Promise<Response> => {
+  const fetchPath = (path: string, options: DocumentRequestOptions = {}): Promise<Response> => {
     const { body, headers = {}, method = body === undefined ? "GET" : "POST" } = options;
     const type = { "content-type": "application/json" };
     const text = typeof body === "string" ? body : JSON.stringify(body);
@@ -45,7 +45,7 @@ export async function httpDocuments() {
     });
   };
   /** Sends a request and returns the response as "status body". */
-  const ask = async (path: string, options?: AskOptions): Promise<string> => {
+  const ask = async (path: string, options?: DocumentRequestOptions): Promise<string> => {
     const answer = await fetchPath(path, options);
     return `${answer.status} ${await answer.text()}`;
   };

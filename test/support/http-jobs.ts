@@ -6,11 +6,11 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { listenHttp } from "../../src/protocols/http/http-server.ts";
 import type { HttpBackend } from "../../src/protocols/http/route.ts";
 import { routes } from "../../src/protocols/http/routes.ts";
-import { basic, Page } from "./browser.ts";
-import { loneCommands } from "./lone-commands.ts";
+import { basicAuthHeaders, BrowserPage } from "./browser.ts";
+import { createCommandRunner } from "./lone-commands.ts";
 import { memoryEngine } from "./memory-engine.ts";
 
-export async function httpJobs(t: TestContext) {
+export async function serveHttpJobs(t: TestContext) {
   const clock = new RealClock();
   const { engine } = await memoryEngine(clock);
   const { events, encoded, users, monitors } = engine;
@@ -22,7 +22,7 @@ export async function httpJobs(t: TestContext) {
     monitors,
     clock,
     eventsOf: (namespace) => engine.eventsOf(namespace),
-    commands: async () => loneCommands(engine),
+    commands: async () => createCommandRunner(engine),
     stats: engine,
     library: db,
     notReady: () => undefined,
@@ -32,12 +32,12 @@ export async function httpJobs(t: TestContext) {
   const listener = await listenHttp({ host: "127.0.0.1", port: 0, routes, backend, onFault });
   t.after(() => listener.close().then(() => db.close()));
   const origin = `http://127.0.0.1:${listener.port}`;
-  const ask = asker(new Page(origin, {}));
+  const ask = apiRequester(new BrowserPage(origin, {}));
   /** Creates or changes a user, and returns ask() for that user. */
   const user = async (name: string, rules: string) => {
     const command = ["ACL", "SETUSER", name, "on", "nopass", ...rules.split(" ")];
     assert.equal((await ask("POST command", { command }))[0], 200);
-    return asker(new Page(origin, basic(name, "any")));
+    return apiRequester(new BrowserPage(origin, basicAuthHeaders(name, "any")));
   };
   return { engine, db, listener, origin, ask, user };
 }
@@ -46,7 +46,7 @@ export async function httpJobs(t: TestContext) {
  * Creates a function that sends a request such as "POST command" to a path under /api/v1/ and
  * returns the status and the parsed body.
  */
-export function asker(page: Page) {
+export function apiRequester(page: BrowserPage) {
   return async (line: string, body?: object) => {
     const response = await page.ask(line.replace(" ", " /api/v1/"), body);
     return [response.status, response.json()] as const;

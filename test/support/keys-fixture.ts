@@ -6,10 +6,10 @@ import type { KeyContext, KeyWatcher } from "../../src/models/keys/keys.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import type { Transaction } from "../../src/shard/transaction.ts";
 import type { TestShard } from "./test-shard.ts";
-import { openTestShard, turn } from "./test-shard.ts";
+import { openTestShard, nextTick } from "./test-shard.ts";
 
 /** The number of event loop ticks after which pending writes are durable. */
-const turnsUntilQuiet = 6;
+const ticksUntilIdle = 6;
 
 export interface KeysFixture extends TestShard {
   /** The keyspace notifications, as "event key". */
@@ -61,6 +61,6 @@ export async function keysFixture(): Promise<KeysFixture> {
 
   async function pass(ms: number): Promise<void> {
     await clock.advance(ms);
-    for (let turns = 0; turns < turnsUntilQuiet; turns++) await turn();
+    for (let turns = 0; turns < ticksUntilIdle; turns++) await nextTick();
   }
 }

@@ -9,7 +9,7 @@ function ringOf(size: number, placeAt: (angle: number, at: number) => readonly n
 }
 
 /** Returns a ring with indentations at every scale, like a coastline. */
-export function coast(size: number, radius = 10, [x, y] = [20, 40]): Ring {
+export function coastlineRing(size: number, radius = 10, [x, y] = [20, 40]): Ring {
   return ringOf(size, (angle) => {
     let reach = radius;
     for (let bays = 5; bays < size / 2; bays *= 3) {
@@ -20,18 +20,18 @@ export function coast(size: number, radius = 10, [x, y] = [20, 40]): Ring {
 }
 
 /** Returns a valid star-shaped ring in which the bounding boxes of most edges overlap. */
-export function star(size: number): Ring {
+export function starRing(size: number): Ring {
   return ringOf(size, (angle, at) => {
     const reach = at % 2 === 0 ? 10 : 0.5;
     return [20 + reach * Math.cos(angle), 40 + reach * Math.sin(angle)];
   });
 }
 
-/** Returns up to 10,000 disjoint rings inside coast(), in no spatial order. */
-export function islands(count: number): readonly Ring[] {
+/** Returns up to 10,000 disjoint rings inside coastlineRing(), in no spatial order. */
+export function islandRings(count: number): readonly Ring[] {
   return Array.from({ length: count }, (_, at) => {
     const cell = (at * 7_919) % 10_000;
-    return coast(10, 0.02, [17 + 0.06 * (cell % 100), 37 + 0.06 * Math.floor(cell / 100)]);
+    return coastlineRing(10, 0.02, [17 + 0.06 * (cell % 100), 37 + 0.06 * Math.floor(cell / 100)]);
   });
 }
 

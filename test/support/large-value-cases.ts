@@ -4,10 +4,10 @@ import { distinctEntries } from "../../src/mql/distinct-entries.ts";
 import { makeCollation } from "../../src/mql/make-collation.ts";
 import { runOrAbandon } from "../../src/mql/pauses.ts";
 import { groupKey, groupKeyInSteps } from "../../src/mql/pipeline/group-key.ts";
-import { bson, documentOf, encoded } from "./documents-fixture.ts";
-import { paused, pausedResults } from "./paused-steps.ts";
+import { bson, documentOf, encodeObject } from "./documents-fixture.ts";
+import { runAssertingPauses, runPipelineAssertingPauses } from "./paused-steps.ts";
 
-export const ofAll = (n: unknown): readonly unknown[] => {
+export const pipelineOverAllValues = (n: unknown): readonly unknown[] => {
   return [{ $group: { _id: 0, all: { $push: "$v" } } }, { $project: { n } }];
 };
 const joined = { $lookup: { from: "o", localField: "v", foreignField: "v", as: "all" } };
@@ -22,9 +22,9 @@ const cases: readonly (readonly [readonly unknown[], readonly unknown[]])[] = [
   [[{ $group: { _id: 0, all: { $addToSet: "$v" } } }, sized], [2]],
   [[{ $group: { _id: 0, m: { $min: { v: "$v", n: "$n" } } } }, { $project: { n: "$m.n" } }], [1]],
   [[{ $group: { _id: 0, n: { $top: { sortBy: { v: 1 }, output: "$n" } } } }], [1]],
-  [ofAll({ $cmp: [{ $first: "$all" }, { $arrayElemAt: ["$all", 1] }] }), [1]],
-  [ofAll({ $in: [{ $first: "$all" }, { $slice: ["$all", -2] }] }), [true]],
-  [ofAll({ $size: { $setUnion: ["$all"] } }), [2]],
+  [pipelineOverAllValues({ $cmp: [{ $first: "$all" }, { $arrayElemAt: ["$all", 1] }] }), [1]],
+  [pipelineOverAllValues({ $in: [{ $first: "$all" }, { $slice: ["$all", -2] }] }), [true]],
+  [pipelineOverAllValues({ $size: { $setUnion: ["$all"] } }), [2]],
   [[{ $sort: { v: 1 } }], [1, 0, 2]],
   [[{ $limit: 1 }, joined, sized], [2]],
 ];
@@ -32,11 +32,15 @@ const cases: readonly (readonly [readonly unknown[], readonly unknown[]])[] = [
 /** Asserts that queries yield on large values. Values from `make` must differ only at the end. */
 export function assertQueriesPause(make: (end: number) => unknown, locale = "simple"): void {
   const collation = makeCollation(documentOf({ locale }));
-  const documents = [2, 1, 2].map((end, n) => encoded({ n, v: make(end) }));
+  const documents = [2, 1, 2].map((end, n) => encodeObject({ n, v: make(end) }));
   for (const [stages, expected] of cases) {
-    assert.deepEqual(pausedResults(stages, documents, collation), expected, JSON.stringify(stages));
+    assert.deepEqual(
+      runPipelineAssertingPauses(stages, documents, collation),
+      expected,
+      JSON.stringify(stages),
+    );
   }
-  const entries = paused(distinctEntries(documents, "v", collation), "distinct");
+  const entries = runAssertingPauses(distinctEntries(documents, "v", collation), "distinct");
   assert.equal(new Set(entries.map(({ key }) => key)).size, 2);
   const value = bson(make(1));
   assert.ok(runOrAbandon(groupKeyInSteps(value, collation)) === groupKey(value, collation));

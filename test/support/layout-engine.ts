@@ -10,7 +10,7 @@ import { Clients } from "../../src/protocols/clients.ts";
 import { memoryEngine } from "./memory-engine.ts";
 import { LAYOUT_SHARDS, testLayout } from "./test-layout.ts";
 
-export async function layoutEngine(clock: Clock) {
+export async function openEngineWithTestLayout(clock: Clock) {
   if (testLayout === undefined) return { ...(await memoryEngine(clock)), routing: undefined };
   const { serveShard } = await import("../../src/server/processes/serve-shard.ts");
   (await import("./force-layout.ts")).forceLayout();

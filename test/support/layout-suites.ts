@@ -22,7 +22,7 @@ const differences: Readonly<Record<string, string>> = {
   "explain of count and of countDocuments() has COUNT_SCAN and no documents": "the plan's shape",
 };
 
-export function testSuites(layout: "away" | "divided"): void {
+export function runSuitesWithLayout(layout: "away" | "divided"): void {
   for (const [name, pattern] of Object.entries(suites)) {
     test(`${layout}: ${name}`, async (t) => {
       const files = testFiles().filter((file) => pattern.test(file) && !file.includes(".fuzz."));

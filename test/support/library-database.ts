@@ -6,7 +6,7 @@ import type { MemoryDatabase } from "../../src/index.ts";
 export const dayMs = 86_400_000;
 
 /** Worker options that silence expected handler failures. */
-export const quietly = { onFailure: (): void => {} };
+export const ignoreFailures = { onFailure: (): void => {} };
 
 export async function openLibrary(t: TestContext): Promise<MemoryDatabase> {
   const db = await open(":memory:");
@@ -26,7 +26,7 @@ export function latch(): { readonly opened: Promise<void>; open(): void } {
   return { opened, open: () => release() };
 }
 
-export async function itemsOf<T>(source: AsyncIterable<T>): Promise<T[]> {
+export async function collectItems<T>(source: AsyncIterable<T>): Promise<T[]> {
   const items: T[] = [];
   for await (const item of source) items.push(item);
   return items;

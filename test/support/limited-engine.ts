@@ -8,7 +8,7 @@ import { RealRandom } from "../../src/ports/real-random.ts";
 import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 
 /** A clock with real timers whose monotonic time is set by the test. */
-export class HeldClock extends RealClock {
+export class ManualMonotonicClock extends RealClock {
   ms = 0;
 
   override monotonic(): number {
@@ -16,8 +16,8 @@ export class HeldClock extends RealClock {
   }
 }
 
-export async function limitedEngine() {
-  const time = new HeldClock();
+export async function openLimitsTestEngine() {
+  const time = new ManualMonotonicClock();
   const engine = await Engine.start({
     log: new MemoryLog(),
     base: openMemoryTree(),

@@ -9,17 +9,17 @@ import { readSettings } from "../../src/server/config/read-settings.ts";
 import { serverConfig } from "../../src/server/config/server-config.ts";
 import { listenerStarters } from "../../src/server/listeners.ts";
 import { Server } from "../../src/server/server.ts";
-import { limitedEngine } from "./limited-engine.ts";
+import { openLimitsTestEngine } from "./limited-engine.ts";
 import { RespConnection } from "./resp-connection.ts";
 
-export interface Asking {
+export interface HttpRequestOptions {
   /** The request body. An object is sent as JSON. */
   readonly body?: object | string;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-export async function limitedServer(t: TestContext) {
-  const { engine, time } = await limitedEngine();
+export async function startLimitsTestServer(t: TestContext) {
+  const { engine, time } = await openLimitsTestEngine();
   const flags = Object.fromEntries(listenerNames.map((name) => [`${name}-addr`, "127.0.0.1:0"]));
   const config = serverConfig(readSettings({ flags, environment: {} }).values);
   const faults: object[] = [];
@@ -38,7 +38,7 @@ export async function limitedServer(t: TestContext) {
     await server.stop();
     assert.deepEqual(faults, []);
   });
-  const ask = (line: string, { body, headers }: Asking = {}): Promise<Response> => {
+  const ask = (line: string, { body, headers }: HttpRequestOptions = {}): Promise<Response> => {
     const [method = "", path = ""] = line.split(" ");
     const isJson = typeof body === "object";
     return fetch(`http://${ready.http}${path}`, {

@@ -2,27 +2,27 @@
 import type { TestContext } from "node:test";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { DeadLetter, EventDelivery, WorkOptions } from "../../src/engine/events/events-api.ts";
-import { quiet } from "./engine-fixture.ts";
+import { waitForIdle } from "./engine-fixture.ts";
 import { SimulatedNode } from "./simulated-node.ts";
 
-export const marksFile = "data/in-work";
-export const never = new Promise<never>(() => {});
+export const inProgressFilePath = "data/in-work";
+export const neverSettles = new Promise<never>(() => {});
 
 export type Handler = (event: EventDelivery) => unknown;
 
 /** A handler that holds its event until the delivery's signal is aborted. */
-export function untilTold({ signal }: EventDelivery): Promise<never> {
+export function blockUntilAborted({ signal }: EventDelivery): Promise<never> {
   return new Promise((_, reject) => signal.addEventListener("abort", reject));
 }
 
-export class Lives {
+export class CrashableDatabase {
   readonly node = new SimulatedNode(1);
   #db: Engine | undefined;
   #handed: string[] = [];
   #life = 0;
 
-  static async start(t: TestContext, maxAttempts = 3): Promise<Lives> {
-    const lives = new Lives();
+  static async start(t: TestContext, maxAttempts = 3): Promise<CrashableDatabase> {
+    const lives = new CrashableDatabase();
     await lives.open();
     const topic = { partitions: 1, maxAttempts, retryBackoffMs: 1000 };
     await lives.db.events.configureTopic("t", topic);
@@ -33,7 +33,7 @@ export class Lives {
   async open(): Promise<void> {
     this.#life++;
     this.#db = await this.node.open();
-    await quiet();
+    await waitForIdle();
   }
 
   get db(): Engine {
@@ -51,18 +51,18 @@ export class Lives {
     const life = this.#life;
     const onFailure = (): void => {};
     this.db.events.work({ topic: "t", group: "g", onFailure, ...options }, (event) => {
-      if (life !== this.#life) return never;
+      if (life !== this.#life) return neverSettles;
       this.#handed.push(`${event.id}@${event.attempt}`);
       return handler(event);
     });
-    await quiet();
+    await waitForIdle();
   }
 
   /** Kills the process immediately. Returns a promise that never settles, for use in handlers. */
   die(): Promise<never> {
     this.#life++;
     this.node.die("kill");
-    return never;
+    return neverSettles;
   }
 
   /** Shuts down gracefully, giving handlers 30 seconds to finish. */
@@ -74,7 +74,7 @@ export class Lives {
 
   async advance(ms: number): Promise<void> {
     await this.node.clock.advance(ms);
-    await quiet();
+    await waitForIdle();
   }
 
   /** Returns the deliveries since the last call as a space-separated list of "id@attempt". */
@@ -87,13 +87,13 @@ export class Lives {
   }
 
   async marks(): Promise<Buffer> {
-    const file = await this.node.disk.open(marksFile, { mode: "read" });
+    const file = await this.node.disk.open(inProgressFilePath, { mode: "read" });
     const bytes = Buffer.alloc(await file.size());
     await file.read(bytes, 0);
     return bytes;
   }
 
   setMarks(bytes: Buffer): void {
-    this.node.disk.openWriter(marksFile).write(bytes, 0);
+    this.node.disk.openWriter(inProgressFilePath).write(bytes, 0);
   }
 }

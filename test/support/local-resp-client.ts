@@ -11,7 +11,7 @@ import { readReplies } from "./resp-reader.ts";
 import type { Reply } from "./resp-reader.ts";
 
 /** A decoded reply. Errors are strings that start with "-", and null is undefined. */
-export type Answer = string | undefined | readonly Answer[];
+export type DecodedReply = string | undefined | readonly DecodedReply[];
 
 export class LocalRespClient {
   readonly #client: ConnectedClient;
@@ -46,7 +46,7 @@ export class LocalRespClient {
     });
   }
 
-  async call(...words: readonly string[]): Promise<Answer> {
+  async call(...words: readonly string[]): Promise<DecodedReply> {
     const [name = Buffer.alloc(0), ...args] = words.map((word) => Buffer.from(word, "latin1"));
     const request = { name, args, spec: commandTable.find(name) };
     await dispatch(this.#client, request, this.#reply);
@@ -62,7 +62,7 @@ export class LocalRespClient {
   }
 }
 
-function answerOf(reply: Reply): Answer {
+function answerOf(reply: Reply): DecodedReply {
   if (reply.type === "null") return undefined;
   if ("items" in reply) return reply.items.map(answerOf);
   return reply.type === "error" ? `-${reply.text}` : reply.text;

@@ -4,7 +4,7 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { ConnectionlessCommands } from "../../src/protocols/resp/lone-commands.ts";
 
-export function loneCommands(engine: Engine): ConnectionlessCommands {
+export function createCommandRunner(engine: Engine): ConnectionlessCommands {
   return new ConnectionlessCommands({
     engine,
     clock: new RealClock(),

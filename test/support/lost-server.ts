@@ -9,7 +9,7 @@ import { TcpRelay } from "./tcp-relay.ts";
 import { until } from "./until.ts";
 
 /** Returns a client that has already detected the loss of its first server. */
-export async function lostBeforeCall(t: TestContext, next: string): Promise<RemoteDatabase> {
+export async function connectAndLoseServer(t: TestContext, next: string): Promise<RemoteDatabase> {
   const { listener, caller } = await serveFakeEvents(t);
   caller.close();
   // connect() does not expose the connection state, so spy on the gRPC channel.
@@ -29,7 +29,7 @@ export async function lostBeforeCall(t: TestContext, next: string): Promise<Remo
  * Returns a client with two routes to the same server. The first route breaks right after it has
  * forwarded a request that contains `text`.
  */
-export async function lostDuringCall(
+export async function connectAndLoseReply(
   t: TestContext,
   address: string,
   text: string,

@@ -21,7 +21,7 @@ export const showFunction = `
   end `.replaceAll(/\s+/g, " ");
 
 /** Wraps `source` in a script that returns its results or its error as text. */
-export function showing(source: string): string {
+export function withPrintedResults(source: string): string {
   return `${showFunction} return show(select(2, pcall(function(...) ${source}\nend)))`;
 }
 

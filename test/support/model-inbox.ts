@@ -3,7 +3,7 @@ import type { SubscribeRequest } from "../../src/models/events/deliveries/consum
 import type { EventsModel } from "../../src/models/events/events-model.ts";
 import type { Delivery, Member, Subscriber } from "../../src/models/events/groups/group.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
-import { quiet } from "./engine-fixture.ts";
+import { waitForIdle } from "./engine-fixture.ts";
 
 const defaults: SubscribeRequest = {
   topic: "t",
@@ -60,6 +60,6 @@ export async function subscribeInbox(
 ): Promise<{ readonly inbox: ModelInbox; readonly member: Member }> {
   const inbox = new ModelInbox();
   const member = await model.consumers.subscribe({ ...defaults, ...request }, inbox);
-  await quiet();
+  await waitForIdle();
   return { inbox, member };
 }

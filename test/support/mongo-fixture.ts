@@ -12,8 +12,8 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { listenMongo } from "../../src/protocols/mongo/listen.ts";
 import type { MongoListenOptions } from "../../src/protocols/mongo/listen.ts";
-import { documentOf, plain } from "./documents-fixture.ts";
-import { layoutEngine } from "./layout-engine.ts";
+import { documentOf, toPlain } from "./documents-fixture.ts";
+import { openEngineWithTestLayout } from "./layout-engine.ts";
 
 const HEADER_BYTES = 16;
 
@@ -90,7 +90,7 @@ export class MongoSocket {
 
 export async function mongoFixture(options: Partial<MongoListenOptions> = {}) {
   const clock = new RealClock();
-  const { engine, log } = await layoutEngine(clock);
+  const { engine, log } = await openEngineWithTestLayout(clock);
   const faults: unknown[] = [];
   const listener = await listenMongo({
     host: "127.0.0.1",
@@ -119,7 +119,9 @@ export async function mongoFixture(options: Partial<MongoListenOptions> = {}) {
 type Plain = Readonly<Record<string, unknown>>;
 
 /** Starts a database for one test and returns a function that runs plain-object commands. */
-export async function mongoCommander(t: TestContext): Promise<(command: Plain) => Promise<Plain>> {
+export async function mongoCommandRunner(
+  t: TestContext,
+): Promise<(command: Plain) => Promise<Plain>> {
   const fixture = await mongoFixture();
   const socket = fixture.connect();
   t.after(() => {
@@ -128,6 +130,6 @@ export async function mongoCommander(t: TestContext): Promise<(command: Plain) =
   });
   return async (command) => {
     const answer = await socket.ask(Object.fromEntries(documentOf(command)));
-    return plain(bson(answer ?? {})) as Plain;
+    return toPlain(bson(answer ?? {})) as Plain;
   };
 }

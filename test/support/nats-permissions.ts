@@ -10,7 +10,7 @@ export function documentedPermissions(): string {
 }
 
 /** Returns a server configuration with these users and permissions. Passwords are "secret". */
-export function usersWith(permissions: Readonly<Record<string, string>>): string {
+export function natsUsersConfig(permissions: Readonly<Record<string, string>>): string {
   const users = Object.entries(permissions).map(([user, text]) => {
     return `{ user: "${user}", password: "secret"\n${text}\n}`;
   });
@@ -21,7 +21,7 @@ export function usersWith(permissions: Readonly<Record<string, string>>): string
 export const withoutAccountInfo = 'permissions { publish: { deny: "$JS.API.INFO" } }';
 
 /** Returns a server configuration with one limited account. The credentials are "u:p". */
-export function accountWith(limits: string, permissions = ""): string {
+export function natsAccountConfig(limits: string, permissions = ""): string {
   const users = `users: [{ user: u, password: p\n${permissions}\n}]`;
   return `accounts { limited: { jetstream: { ${limits} }, ${users} } }`;
 }

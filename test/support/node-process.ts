@@ -4,10 +4,10 @@ import { createInterface } from "node:readline";
 import { must } from "../../src/base/assert.ts";
 import { reservePort } from "../../src/cli/cluster/own-port.ts";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";
-import { patient } from "./cluster-deadlines.ts";
+import { longTimeoutOptions } from "./cluster-deadlines.ts";
 import { RespConnection } from "./resp-connection.ts";
-import { endOf, startCommand } from "./server-process.ts";
-import type { ProcessEnd } from "./server-process.ts";
+import { waitForExit, startCommand } from "./server-process.ts";
+import type { ProcessExit } from "./server-process.ts";
 
 /** A role that a node assumed, with the time from performance.now(). */
 export interface RoleChange {
@@ -26,10 +26,10 @@ export interface NodeOptions {
 }
 
 /** Port flags for a node that should fail to start. It opens its ports before it fails. */
-export const anyPorts = ["--grpc-addr=:0", "--http-addr=:0", "--resp-addr=:0"];
+export const ephemeralPortFlags = ["--grpc-addr=:0", "--http-addr=:0", "--resp-addr=:0"];
 
 /** The result of stop() when no process is running. */
-const noEnd: ProcessEnd = { code: null, signal: null, stdout: "", stderr: "" };
+const noEnd: ProcessExit = { code: null, signal: null, stdout: "", stderr: "" };
 
 type Child = ReturnType<typeof startCommand>;
 type PortName = "grpc" | "http" | "resp";
@@ -43,7 +43,7 @@ export class NodeProcess {
   readonly #options: NodeOptions;
   /** The node's log output, accumulated across restarts. */
   #log = "";
-  #process: { readonly child: Child; readonly end: Promise<ProcessEnd> } | undefined;
+  #process: { readonly child: Child; readonly end: Promise<ProcessExit> } | undefined;
   /** The processes that were stopped on purpose. */
   readonly #stopped = new WeakSet<Child>();
 
@@ -105,7 +105,7 @@ export class NodeProcess {
     const place = [`--data-dir=${directory}`, `--cluster=${servers.join(",")}`];
     const args = ["serve", ...place, `--node-id=${name}`, ...ports, ...flags];
     const child = startCommand(args, { environment });
-    const end = endOf(child);
+    const end = waitForExit(child);
     this.#process = { child, end };
     void end.then(() => this.#ended(child));
     const roles: RoleChange[] = [];
@@ -129,7 +129,7 @@ export class NodeProcess {
   }
 
   /** Sends the signal and waits for the process to exit. Does nothing if none is running. */
-  async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<ProcessEnd> {
+  async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<ProcessExit> {
     const stopped = this.#process;
     if (stopped === undefined) return noEnd;
     this.#stopped.add(stopped.child);
@@ -154,7 +154,7 @@ export class NodeProcess {
 
   /** Returns this node's view of the cluster, or undefined if the node does not respond. */
   async view(): Promise<ClusterView | undefined> {
-    const signal = AbortSignal.timeout(patient.timeoutMs);
+    const signal = AbortSignal.timeout(longTimeoutOptions.timeoutMs);
     const asked = fetch(this.url("/api/v1/cluster"), { signal });
     return asked.then((answer) => answer.json() as Promise<ClusterView>).catch(() => undefined);
   }

@@ -12,19 +12,23 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
 import { Follower } from "../../src/shard/follower.ts";
 import { openReplica } from "../../src/shard/replica.ts";
-import { patient } from "./cluster-deadlines.ts";
+import { longTimeoutOptions } from "./cluster-deadlines.ts";
 
 /**
  * Applies the rest of the log to each data directory and returns a hash of its rows. The nodes must
  * be stopped.
  */
-export async function rowsOfNodes(
+export async function hashNodeRows(
   servers: readonly string[],
   directories: readonly string[],
 ): Promise<readonly string[]> {
-  const connection = await connectNats(servers, patient);
+  const connection = await connectNats(servers, longTimeoutOptions);
   try {
-    const stream = await NatsShardStream.open(connection, { ...patient, shard: "0", replicas: 3 });
+    const stream = await NatsShardStream.open(connection, {
+      ...longTimeoutOptions,
+      shard: "0",
+      replicas: 3,
+    });
     const { head } = await readTail(stream, new RealClock());
     const index = head?.record.index ?? 0;
     return await Promise.all(directories.map((directory) => rowsAt(index, directory, stream)));

@@ -18,7 +18,7 @@ function ownCause(): Error {
 
 const unshown = "(a value that cannot be shown)";
 
-export const oddThrows: readonly (readonly [thrown: unknown, text: string])[] = [
+export const unusualThrownValues: readonly (readonly [thrown: unknown, text: string])[] = [
   [new RangeError("too far"), "RangeError: too far"],
   ["plain", "plain"],
   [undefined, "undefined"],

@@ -8,7 +8,7 @@ import type { TestContext } from "node:test";
 import { freePort } from "./real-server.ts";
 import { until } from "./until.ts";
 
-export interface OneBroker {
+export interface StandaloneBroker {
   readonly address: string;
   readonly monitor: string;
   log(): string;
@@ -20,7 +20,7 @@ export interface OneBroker {
   restart(meanwhile: (store: string) => Promise<void>): Promise<void>;
 }
 
-export interface OneBrokerOptions {
+export interface StandaloneBrokerOptions {
   readonly program: string;
   /** Extra lines for the configuration file. */
   readonly settings?: string;
@@ -30,7 +30,10 @@ export interface OneBrokerOptions {
   readonly host?: string;
 }
 
-export async function startBroker(t: TestContext, options: OneBrokerOptions): Promise<OneBroker> {
+export async function startBroker(
+  t: TestContext,
+  options: StandaloneBrokerOptions,
+): Promise<StandaloneBroker> {
   const { program, settings = "", host = "127.0.0.1" } = options;
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-nats-"));
   const address = `${host}:${await freePort()}`;
@@ -62,7 +65,7 @@ jetstream { store_dir: "${directory}"${limit} }\n`;
     child.kill("SIGHUP");
     await logged("Reloaded server configuration", log.length);
   };
-  const restart: OneBroker["restart"] = async (meanwhile) => {
+  const restart: StandaloneBroker["restart"] = async (meanwhile) => {
     child.kill("SIGTERM");
     await exit;
     await meanwhile(join(directory, "jetstream"));

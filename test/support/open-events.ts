@@ -1,7 +1,7 @@
 /** Opens an events model with a single-partition topic "t", with shorthands for consumer tests. */
 import type { TestContext } from "node:test";
 import type { TopicSettings } from "../../src/models/events/topics/topic.ts";
-import { quiet } from "./engine-fixture.ts";
+import { waitForIdle } from "./engine-fixture.ts";
 import { EventsShard } from "./events-shard.ts";
 
 export async function openEvents(t: TestContext, settings: Partial<TopicSettings> = {}) {
@@ -10,16 +10,16 @@ export async function openEvents(t: TestContext, settings: Partial<TopicSettings
   const publish = async (ids: string, payload = "p"): Promise<void> => {
     const at = events.clock.now();
     await events.publish(Array.from(ids, (id) => ({ topic: "t", id, at, payload })));
-    await quiet();
+    await waitForIdle();
   };
   const { model, clock } = events;
   const ack = async (deliveryId: string): Promise<void> => {
     await model.responses.settle(deliveryId, { ok: true });
-    await quiet();
+    await waitForIdle();
   };
   const pass = async (ms: number): Promise<void> => {
     await clock.advance(ms);
-    await quiet();
+    await waitForIdle();
   };
   return { model, publish, ack, pass };
 }

@@ -16,7 +16,7 @@ export interface OpenApiDocument {
 }
 
 /** A response as returned by Fastify's inject(). */
-export interface Answer {
+export interface InjectedResponse {
   readonly statusCode: number;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly body: string;
@@ -52,7 +52,7 @@ export class OpenApiValidator {
   }
 
   /** Asserts that the response has a status, content type and body that the operation declares. */
-  check(operation: OpenApiOperation, answer: Answer): void {
+  check(operation: OpenApiOperation, answer: InjectedResponse): void {
     const label = `${operation.operationId} ${answer.statusCode}: ${answer.body.slice(0, 500)}`;
     const { responses } = operation;
     const content = (responses[String(answer.statusCode)] ?? responses["default"])?.content ?? {};

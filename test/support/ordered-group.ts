@@ -4,10 +4,10 @@ import type { GroupLimits } from "../../src/index.ts";
 import { EngineFixture } from "./engine-fixture.ts";
 import type { Inbox } from "./engine-fixture.ts";
 
-export const ordered = { perKey: { tag: "k", ordered: true } } as const;
-export const ofGroup = { topic: "t", group: "g" } as const;
+export const orderedLimits = { perKey: { tag: "k", ordered: true } } as const;
+export const groupSelector = { topic: "t", group: "g" } as const;
 
-export async function startOrdered(t: TestContext, limits: GroupLimits = ordered) {
+export async function startOrdered(t: TestContext, limits: GroupLimits = orderedLimits) {
   const topic = { partitions: 4, maxAttempts: 2, ackTimeoutMs: 5000 };
   const db = await EngineFixture.start(t, { topic });
   await db.events.limitGroup("g", "t", limits);
@@ -22,7 +22,7 @@ export async function publishKeyed(db: EngineFixture, ids: string, at = db.now):
 }
 
 /** Acknowledges until nothing more arrives, and returns the ids. */
-export async function drain(db: EngineFixture, inbox: Inbox): Promise<string> {
+export async function drainInbox(db: EngineFixture, inbox: Inbox): Promise<string> {
   const ids: string[] = [];
   await db.quiet();
   while (inbox.ids.length > 0) {

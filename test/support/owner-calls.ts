@@ -7,7 +7,7 @@ import { hashedKeyPattern, shardOfDocument } from "../../src/models/documents/pl
 import { runCommand } from "./server-process.ts";
 
 /** A string contained in every request, so that tests can recognize these calls on the wire. */
-export const MARK = "for-the-owner";
+export const REQUEST_MARKER = "for-the-owner";
 
 type Database = Awaited<ReturnType<typeof connect>>;
 
@@ -15,7 +15,7 @@ type Database = Awaited<ReturnType<typeof connect>>;
  * Moves test data to shard 1 and returns a function that makes the calls. `args` is appended to
  * each `cluster move` command.
  */
-export async function ownerCalls(
+export async function prepareOwnerShardCalls(
   db: Database,
   { redis, args, env = {} }: { redis: Redis; args: string[]; env?: Record<string, string> },
 ): Promise<() => Promise<void>> {
@@ -35,7 +35,7 @@ export async function ownerCalls(
   const layout = { shards: [0, 1], key: hashedKeyPattern(["_id"]) };
   let count = 0;
   const nextId = (): string => {
-    const id = `${MARK}${count++}`;
+    const id = `${REQUEST_MARKER}${count++}`;
     return shardOfDocument(layout, encodeDocument(new Map([["_id", id]]))) === 1 ? id : nextId();
   };
   return async () => {

@@ -11,19 +11,19 @@ import { compileProgram } from "../../src/mql/regex/program.ts";
 import type { Program } from "../../src/mql/regex/program.ts";
 import { RegexSubject } from "../../src/mql/regex/subject.ts";
 
-export function subjectOf(text: string): RegexSubject {
+export function regexSubject(text: string): RegexSubject {
   return new RegexSubject(Buffer.from(text));
 }
 
-export function programOf(pattern: string, use: "automaton" | "backtracking"): Program {
+export function compileRegexProgram(pattern: string, use: "automaton" | "backtracking"): Program {
   return compileProgram(parsePattern(pattern, ""), use) as Program;
 }
 
 /** Reports whether backtracking exceeds its limit, so that it cannot serve as a reference. */
-export function isExplosive(pattern: string, text: string, options = ""): boolean {
+export function exceedsBacktrackLimit(pattern: string, text: string, options = ""): boolean {
   const program = compileProgram(parsePattern(pattern, options), "backtracking") as Program;
   try {
-    runOrAbandon(new Backtracker(program, subjectOf(text)).find(0));
+    runOrAbandon(new Backtracker(program, regexSubject(text)).find(0));
     return false;
   } catch (error) {
     if (mongoCodeOf(error) === 51156) return true;
@@ -34,7 +34,7 @@ export function isExplosive(pattern: string, text: string, options = ""): boolea
 /** Returns the first match and its groups, or undefined if there is no match. */
 export function firstMatch(pattern: string, text: string, options = "") {
   const compiled = compilePattern(new BsonRegex(pattern, options));
-  const subject = subjectOf(text);
+  const subject = regexSubject(text);
   const [bounds] = resultsWithoutPauses(compiled.matchesIn(subject));
   return (
     bounds &&

@@ -15,11 +15,15 @@ import { bson } from "./documents-fixture.ts";
 import { testContext } from "./pipeline-cases.ts";
 
 /** The number of elements in a large test value. */
-export const LENGTH = 40_000;
+export const LARGE_VALUE_LENGTH = 40_000;
 /** Allows for one abandoned attempt and one non-allocating pass, such as measuring a size. */
-const WORK_MAX = ATTEMPT_WORK_MAX + 2 * WORK_PER_SLICE + LENGTH;
+const WORK_MAX = ATTEMPT_WORK_MAX + 2 * WORK_PER_SLICE + LARGE_VALUE_LENGTH;
 
-export function paused<T>(steps: Steps<T>, name: string, workMax = WORK_MAX): readonly T[] {
+export function runAssertingPauses<T>(
+  steps: Steps<T>,
+  name: string,
+  workMax = WORK_MAX,
+): readonly T[] {
   const results: T[] = [];
   let last = workMeter.done;
   const pause = (): void => {
@@ -37,7 +41,7 @@ export function paused<T>(steps: Steps<T>, name: string, workMax = WORK_MAX): re
 }
 
 /** Runs a pipeline and returns field `n` of each result. Lookups also read `documents`. */
-export function pausedResults(
+export function runPipelineAssertingPauses(
   stages: readonly unknown[],
   documents: readonly MqlDocument[],
   collation?: Collation,
@@ -50,7 +54,7 @@ export function pausedResults(
       return filter ? filterDocuments(all, compileFilterNode(filter, context)) : all;
     },
   });
-  return paused(steps, JSON.stringify(stages).slice(0, 200)).map((each) =>
+  return runAssertingPauses(steps, JSON.stringify(stages).slice(0, 200)).map((each) =>
     topLevelValue(each, "n"),
   );
 }

@@ -1,19 +1,19 @@
 /** A RESP client on an in-process stream, which needs neither a port nor real time. */
 import { Duplex } from "node:stream";
 import type { RelayedConnection } from "../../src/protocols/open-port.ts";
-import { request } from "./resp-connection.ts";
+import { encodeRespRequest } from "./resp-connection.ts";
 import { readReplies } from "./resp-reader.ts";
 import type { Reply } from "./resp-reader.ts";
 
-/** A decoded reply. Errors start with "-", and `closed` means that the connection was lost. */
-export type Answer = string | undefined | readonly Answer[];
-export const closed = "-closed";
+/** A decoded reply. Errors start with "-", and `closedReply` means that the connection was lost. */
+export type DecodedReply = string | undefined | readonly DecodedReply[];
+export const closedReply = "-closed";
 
 type Command = string | readonly string[];
 
 export class PipeClient {
   /** The received messages that are not replies to a command. */
-  readonly pushes: Answer[] = [];
+  readonly pushes: DecodedReply[] = [];
   /** The server's end of the connection. */
   readonly socket: RelayedConnection;
   isClosed = false;
@@ -41,14 +41,14 @@ export class PipeClient {
   }
 
   /** Sends a command and returns its reply. A command given as a string is split at spaces. */
-  call(command: Command): Promise<Answer> {
+  call(command: Command): Promise<DecodedReply> {
     return this.pipeline(command).then(([answer]) => answer);
   }
 
   /** Sends the commands in one write and returns their decoded replies. */
-  async pipeline(...commands: readonly Command[]): Promise<Answer[]> {
+  async pipeline(...commands: readonly Command[]): Promise<DecodedReply[]> {
     const replies = await this.#send(commands);
-    return replies.map(([reply]) => (reply === undefined ? closed : answerOf(reply)));
+    return replies.map(([reply]) => (reply === undefined ? closedReply : answerOf(reply)));
   }
 
   /** Sends the commands in one write and returns their replies without decoding them. */
@@ -80,7 +80,7 @@ export class PipeClient {
       });
     });
     if (this.isClosed) this.#closed();
-    else this.socket.push(Buffer.from(commands.map(request).join(""), "latin1"));
+    else this.socket.push(Buffer.from(commands.map(encodeRespRequest).join(""), "latin1"));
     return Promise.all(replies);
   }
 
@@ -116,7 +116,7 @@ function endOf(text: string, start: number): number {
   return at;
 }
 
-function answerOf(reply: Reply): Answer {
+function answerOf(reply: Reply): DecodedReply {
   if (reply.type === "null") return undefined;
   if ("items" in reply) return reply.items.map(answerOf);
   return reply.type === "error" ? `-${reply.text}` : reply.text;

@@ -20,9 +20,9 @@ import { filterDocuments } from "../../src/mql/pipeline/stages/match.ts";
  * A pipeline, its input documents, and either the expected array or an error such as "15958 the
  * limit must be positive". Numeric types must match exactly.
  */
-export type Case = readonly [pipeline: string, documents: string, result: string];
+export type PipelineCase = readonly [pipeline: string, documents: string, result: string];
 
-export interface CaseOptions extends Partial<QueryContext> {
+export interface PipelineCaseOptions extends Partial<QueryContext> {
   /** Other collections by name, as arrays of documents. */
   readonly collections?: Readonly<Record<string, string>>;
   /** Skips the stage-by-stage run, for pipelines whose stages depend on each other. */
@@ -35,12 +35,12 @@ export const testContext: QueryContext = { now: Date.UTC(2024, 1, 29), random: (
  * Runs each case on encoded and on decoded documents. It also runs each stage as a separate
  * pipeline, so that the optimizer cannot reorder or merge stages.
  */
-export function checkCases(
-  cases: readonly Case[],
-  { collections = {}, isWhole = false, ...more }: CaseOptions = {},
+export function checkPipelineCases(
+  cases: readonly PipelineCase[],
+  { collections = {}, isWhole = false, ...more }: PipelineCaseOptions = {},
 ): void {
   const context = { ...testContext, ...more };
-  const sources = sourcesOf(collections, context);
+  const sources = pipelineSourcesOf(collections, context);
   for (const [pipeline, documents, expected] of cases) {
     const stages = parseExtendedJson(pipeline) as BsonArray;
     const values = parseExtendedJson(documents) as readonly BsonDocument[];
@@ -52,12 +52,12 @@ export function checkCases(
     assert.equal(shown(run(values.map(encodeDocument))), wanted, pipeline);
     assert.equal(shown(run(values)), wanted, `${pipeline} of values`);
     if (isError || isWhole) continue;
-    const apart = () => runApart(stages, values, { sources, context });
+    const apart = () => runStagesSeparately(stages, values, { sources, context });
     assert.equal(shown(apart), wanted, `${pipeline}, each stage alone`);
   }
 }
 
-export interface TestRun {
+export interface PipelineEnvironment {
   readonly sources: PipelineSources;
   readonly context: QueryContext;
 }
@@ -65,16 +65,18 @@ export interface TestRun {
 export function runPipeline(
   stages: BsonArray,
   documents: Iterable<MqlDocument>,
-  { sources, context }: TestRun,
+  { sources, context }: PipelineEnvironment,
 ): readonly BsonDocument[] {
   const pipeline = new InnerPipeline(compilePipeline(stages, context), context);
-  return [...resultsWithoutPauses(pipeline.runOn(inTurns(documents), sources))].map(toDecoded);
+  return [...resultsWithoutPauses(pipeline.runOn(interleavePauses(documents), sources))].map(
+    toDecoded,
+  );
 }
 
-export function runApart(
+export function runStagesSeparately(
   stages: BsonArray,
   documents: readonly BsonDocument[],
-  run: TestRun,
+  run: PipelineEnvironment,
 ): readonly BsonDocument[] {
   return stages.reduce((all: readonly BsonDocument[], stage) => {
     return runPipeline([stage], all.map(encodeDocument), run);
@@ -82,14 +84,14 @@ export function runApart(
 }
 
 /** Yields the documents with a pause before each one. */
-function* inTurns(documents: Iterable<MqlDocument>): Steps<MqlDocument> {
+function* interleavePauses(documents: Iterable<MqlDocument>): Steps<MqlDocument> {
   for (const document of documents) {
     yield undefined;
     yield document;
   }
 }
 
-export function sourcesOf(
+export function pipelineSourcesOf(
   collections: Readonly<Record<string, string>>,
   context: QueryContext = testContext,
 ): PipelineSources {

@@ -6,15 +6,15 @@ import { conditionsOf } from "../../src/models/documents/plan/conditions.ts";
 import type { Conditions } from "../../src/models/documents/plan/conditions.ts";
 import { parseFilter } from "../../src/mql/filter/parse-filter.ts";
 import { documentsDatabase } from "./documents-database.ts";
-import { allOf, documentOf } from "./documents-fixture.ts";
+import { drainCursor, documentOf } from "./documents-fixture.ts";
 
 type Plain = Readonly<Record<string, unknown>>;
 
-export function conditionsIn(filter: Plain): Conditions {
+export function filterConditions(filter: Plain): Conditions {
   return conditionsOf(parseFilter(documentOf(filter)), { context: { now: 0 } });
 }
 
-export async function plannedBucket(
+export async function openPlannerFixture(
   t: TestContext,
   keys: readonly Plain[],
   rows: readonly Plain[],
@@ -36,7 +36,7 @@ export async function plannedBucket(
     ...database,
     bucket: [...new BucketCatalog().list(session.view())][0] ?? assert.fail(),
     async ids(...query: Parameters<typeof requestOf>): Promise<readonly unknown[]> {
-      const found = await allOf(cursor(requestOf(...query)));
+      const found = await drainCursor(cursor(requestOf(...query)));
       return found.map((each) => (each as Plain)["_id"]);
     },
     /** Counts the documents that a query returns, and the documents and keys that it examines. */

@@ -10,7 +10,7 @@ const placesOf = ({ events }: EncodedDelivery): string => {
 };
 
 /** Subscribes without a group, and returns the first `count` deliveries and their resume id. */
-export async function watch(
+export async function watchWithoutGroup(
   db: EngineFixture,
   options: Partial<EncodedSubscribeOptions> = {},
   count = Number.POSITIVE_INFINITY,

@@ -76,7 +76,7 @@ export async function openQueryFixture(
 }
 
 /** Defines a test that runs the statements in order and checks the result of each. */
-export function testAnswers(
+export function testQueryResults(
   what: string,
   lines: string,
   cases: readonly (readonly [string, string])[],

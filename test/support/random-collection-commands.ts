@@ -1,5 +1,5 @@
 /** Generates random collection commands and scripts whose replies are deterministic. */
-import type { RandomWords } from "./random-redis-commands.ts";
+import type { RandomArguments } from "./random-redis-commands.ts";
 
 const long = "k".repeat(1_000);
 const choices: Readonly<Record<string, string>> = {
@@ -35,7 +35,7 @@ const runAll = `
   end
   return replies`;
 
-export function randomCollectionCommand(words: RandomWords): readonly string[] {
+export function randomCollectionCommand(words: RandomArguments): readonly string[] {
   const member = (): string => `m${words.below(80)}`.padEnd(40, ".");
   return words
     .of(forms)
@@ -48,7 +48,10 @@ export function randomCollectionCommand(words: RandomWords): readonly string[] {
 }
 
 /** Returns an EVAL of random commands. The declared keys may differ from the keys it uses. */
-export function randomScript(words: RandomWords, draw: () => readonly string[]): readonly string[] {
+export function randomScript(
+  words: RandomArguments,
+  draw: () => readonly string[],
+): readonly string[] {
   const keys = words.times(0, 2, () => [`l${words.below(4)}`]);
   const commands = words.times(1, 8, () => {
     const command = draw();

@@ -1,5 +1,5 @@
 /** Generates random valid and invalid commands on the ordered maps of several namespaces. */
-import type { RandomWords } from "./random-redis-commands.ts";
+import type { RandomArguments } from "./random-redis-commands.ts";
 import { mapNamespaces } from "./sharded-maps.ts";
 
 /** A key prefix that fills the space available in a row key. */
@@ -8,7 +8,7 @@ const selectors = ["first_greater_than", "last_less_than", "last_less_or_equal",
 const mutations = ["ADD", "BIT_XOR", "BYTE_MAX", "APPEND_IF_FITS", "COMPARE_AND_CLEAR", "none"];
 
 /** Returns one command as an array of latin1 strings. */
-export function randomMapCommand(from: RandomWords): readonly string[] {
+export function randomMapCommand(from: RandomArguments): readonly string[] {
   const key = (): string => (from.below(8) === 0 ? long + from.below(3) : from.key());
   const range = (): string[] => [from.of(["*", key(), key()]), from.of(["*", key(), key()])];
   const options = [

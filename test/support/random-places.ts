@@ -15,7 +15,7 @@ const centers: readonly Pair[] = [
 ];
 const sizes = [1e-7, 1e-4, 0.01, 1, 25];
 
-export class RandomPlaces {
+export class RandomGeometry {
   readonly #random: Pick<Random, "next">;
   readonly #center: Pair;
   /** The extent of the generated shapes, in degrees. */

@@ -4,7 +4,7 @@
  */
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
 
-type Make = (from: RandomWords) => readonly string[];
+type Make = (from: RandomArguments) => readonly string[];
 
 const integers = [
   "0",
@@ -93,7 +93,7 @@ const fields = ["f", "g", "h", "", "f\x00", "1", "long".repeat(20)];
 const types = ["i8", "u8", "i16", "u63", "i64", "u64", "i1", "u1", "i0", "x8", "u", "i5", "u4"];
 
 /** Generates random command arguments of various kinds. */
-export class RandomWords {
+export class RandomArguments {
   readonly #random: SeededRandom;
   #times = 0;
 
@@ -264,7 +264,7 @@ const scanOptions: Make = (from) => {
 const names = Object.keys(makers);
 
 /** Returns one command as an array of latin1 strings. */
-export function randomRedisCommand(from: RandomWords): readonly string[] {
+export function randomRedisCommand(from: RandomArguments): readonly string[] {
   const name = from.of(names);
   const args = [...(makers[name]?.(from) ?? [])];
   const spoil = from.below(25);

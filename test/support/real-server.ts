@@ -28,11 +28,11 @@ const moreFolders = ["/usr/sbin", "/usr/local/sbin"];
 
 /** Returns the path of the server's executable, or undefined if it is not installed. */
 export function findServer(name: ServerName): string | undefined {
-  return programs(name)[0];
+  return findExecutables(name)[0];
 }
 
 /** Returns every executable with this name. tools/install-current may add a newer version. */
-export function programs(name: string, environment = process.env): string[] {
+export function findExecutables(name: string, environment = process.env): string[] {
   if (environment["TEST_SUITE"] === "quick") {
     throw new Error(`A quick test must not need ${name}: move it in tools/testing/tiers.ts`);
   }
@@ -48,15 +48,15 @@ export function programs(name: string, environment = process.env): string[] {
  * returns undefined, or throws if CI=true.
  */
 export function requireServer(t: TestContext, name: ServerName): string | undefined {
-  return required(t, findServer(name), missingServer(name));
+  return required(t, findServer(name), missingServerMessage(name));
 }
 
 /** Returns a Python interpreter that has the package. Skips or throws like requireServer(). */
 export function requirePython(t: TestContext, name: "redis" | "influxdb"): string | undefined {
-  const python = programs("python3").find((path) => {
+  const python = findExecutables("python3").find((path) => {
     return spawnSync(path, ["-c", `import ${name}`]).status === 0;
   });
-  return required(t, python, missingServer(`python3-${name}`));
+  return required(t, python, missingServerMessage(`python3-${name}`));
 }
 
 function required(t: TestContext, path: string | undefined, missing: string): string | undefined {
@@ -67,7 +67,9 @@ function required(t: TestContext, path: string | undefined, missing: string): st
 }
 
 /** The message for a server that findServer() does not find. */
-export function missingServer(name: ServerName | "python3-redis" | "python3-influxdb"): string {
+export function missingServerMessage(
+  name: ServerName | "python3-redis" | "python3-influxdb",
+): string {
   const installer = name === "mongod" ? "install-current" : "install-servers";
   return `${name} is not installed (tools/${installer} installs it)`;
 }

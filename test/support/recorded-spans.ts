@@ -13,7 +13,7 @@ import { inSpan } from "../../src/ports/tracing.ts";
 import { until } from "./until.ts";
 
 /** The example trace context from the W3C Trace Context specification. */
-export const caller = {
+export const exampleTraceContext = {
   traceId: "4bf92f3577b34da6a3ce929d0e0e4736",
   spanId: "00f067aa0ba902b7",
   traceparent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01",
@@ -77,6 +77,6 @@ export function traceparentOf(span: ReadableSpan): string {
 }
 
 /** Returns the `error.type` attribute of a span that has an error status. */
-export function failureOf({ status, attributes }: ReadableSpan): unknown {
+export function spanErrorType({ status, attributes }: ReadableSpan): unknown {
   return status.code === SpanStatusCode.ERROR ? attributes["error.type"] : undefined;
 }

@@ -8,6 +8,6 @@ export function isReplyError(error: unknown): error is Error {
  * Reports whether the error is expected during a failover or while a disk is full. The command may
  * still have been executed.
  */
-export function isExcusable({ message }: Error): boolean {
+export function isTransientReplyError({ message }: Error): boolean {
   return /^(TRYAGAIN|MISCONF|BUSY) /.test(message);
 }

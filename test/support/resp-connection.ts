@@ -52,7 +52,7 @@ export class RespConnection {
 
   /** Sends commands, each an array of words or one line of words, in one write. */
   ask(...commands: readonly (string | readonly string[])[]): void {
-    this.send(commands.map((each) => request(each)).join(""));
+    this.send(commands.map((each) => encodeRespRequest(each)).join(""));
   }
 
   /** Asserts that the next bytes to arrive equal `reply`, and consumes them. */
@@ -139,7 +139,7 @@ export class RespConnection {
 }
 
 /** Encodes a command as an array of bulk strings. */
-export function request(command: string | readonly string[]): string {
+export function encodeRespRequest(command: string | readonly string[]): string {
   const words = typeof command === "string" ? command.split(" ") : command;
   return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
 }

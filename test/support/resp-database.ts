@@ -6,12 +6,12 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import type { RespRouting } from "../../src/protocols/resp/command.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { listenResp } from "../../src/protocols/resp/listen.ts";
-import { layoutEngine } from "./layout-engine.ts";
+import { openEngineWithTestLayout } from "./layout-engine.ts";
 import { PipeClient } from "./pipe-client.ts";
 import { RespConnection } from "./resp-connection.ts";
 
 export async function respDatabase(clock: Clock = new RealClock()) {
-  const { engine, log, routing } = await layoutEngine(clock);
+  const { engine, log, routing } = await openEngineWithTestLayout(clock);
   return { log, ...(await serveResp(engine, clock, routing)) };
 }
 

@@ -11,7 +11,7 @@ import { dispatch } from "../../src/protocols/resp/dispatch.ts";
 import { ProtocolError, RequestParser } from "../../src/protocols/resp/parser.ts";
 import { ReplySlab, ReplyWriter } from "../../src/protocols/resp/reply-writer.ts";
 import { ListeningServer } from "../../src/protocols/resp/resp-server.ts";
-import { request } from "./resp-connection.ts";
+import { encodeRespRequest } from "./resp-connection.ts";
 import { readReplies } from "./resp-reader.ts";
 
 /** The database is replaced after this many inputs, to bound its size. */
@@ -109,7 +109,7 @@ function makeCommand(pick: Pick): string {
     const choices = pick(8) === 0 ? seconds : words;
     return choices[pick(choices.length)] ?? "";
   });
-  return pick(6) === 0 ? `${[name, ...args].join(" ")}\r\n` : request([name, ...args]);
+  return pick(6) === 0 ? `${[name, ...args].join(" ")}\r\n` : encodeRespRequest([name, ...args]);
 }
 
 /** Inserts, replaces, removes or duplicates some bytes, or truncates the input. */

@@ -3,7 +3,10 @@ import type { KeyContext } from "../../src/models/keys/keys.ts";
 import type { Transaction } from "../../src/shard/transaction.ts";
 import type { KeysFixture } from "./keys-fixture.ts";
 
-export function rowWork(db: KeysFixture, operation: (tx: Transaction, at: KeyContext) => unknown) {
+export function countRowAccesses(
+  db: KeysFixture,
+  operation: (tx: Transaction, at: KeyContext) => unknown,
+) {
   const work = { gets: 0, ranges: 0, writes: 0 };
   db.run((tx, at) => {
     const get = (target: Transaction, name: string): unknown => {

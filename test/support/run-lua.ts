@@ -10,7 +10,10 @@ import type { CallResults } from "../../src/lua/runtime/values.ts";
 const globals = createGlobals({});
 
 /** Runs a script. With the default gauges, no time passes and no memory is ever freed. */
-export function lua(source: string, options: Partial<Limits & ResourceGauges> = {}): CallResults {
+export function evalLua(
+  source: string,
+  options: Partial<Limits & ResourceGauges> = {},
+): CallResults {
   const limits = { steps: 1e8, memoryBytes: 1e8, depth: 200, timeMs: 1_000, ...options };
   const gauges = { monotonicMs: () => 0, heapBytes: () => meter.allocatedBytes, ...options };
   return runLua({ limits, gauges, seed: 1 }, () => {

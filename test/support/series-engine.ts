@@ -5,7 +5,7 @@ import { localQueryCaller } from "../../src/engine/series/results/query-asker.ts
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
 import { encodeJsonDocument } from "../../src/protocols/http/influx/encode-json.ts";
-import { turn } from "./test-shard.ts";
+import { nextTick } from "./test-shard.ts";
 
 export interface SeriesEngine {
   readonly engine: MemoryDatabase;
@@ -32,7 +32,7 @@ export async function openSeriesEngine(sendPoints?: SendPoints): Promise<SeriesE
   const start = engine.clock.now();
   const at = (seconds: number): string => String(BigInt(start + seconds * 1000) * 1_000_000n);
   const settle = async (): Promise<void> => {
-    for (let turns = 0; turns < 20; turns++) await turn();
+    for (let turns = 0; turns < 20; turns++) await nextTick();
   };
   const ask = async (text: string, user?: string): Promise<string> => {
     const asker = { ...localQueryCaller, user };
@@ -64,7 +64,7 @@ export async function openSeriesEngine(sendPoints?: SendPoints): Promise<SeriesE
 }
 
 /** Returns the rows of a measurement as "time host value", with times in seconds. */
-export async function rowsOf({ ask, at }: SeriesEngine, name: string): Promise<string[]> {
+export async function measurementRows({ ask, at }: SeriesEngine, name: string): Promise<string[]> {
   const json = await ask(`SELECT * FROM ${name}`);
   const values = /"values":(\[\[.*\]\])/.exec(json)?.[1] ?? "[]";
   const rows = JSON.parse(values.replaceAll(/\[(\d{19})/g, '["$1"')) as unknown[][];

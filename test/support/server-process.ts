@@ -13,7 +13,7 @@ import type { ReadyLine } from "../../src/server/server.ts";
 const ownProgram = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
 
 /** The exit status and output of a process. The server writes its log to `stderr`. */
-export interface ProcessEnd {
+export interface ProcessExit {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
   readonly stdout: string;
@@ -33,13 +33,13 @@ export interface ProgramOptions {
 export class ServerProcess {
   readonly ready: ReadyLine;
   readonly #child: ChildProcessByStdio<null, Readable, Readable>;
-  readonly #end: Promise<ProcessEnd>;
+  readonly #end: Promise<ProcessExit>;
   readonly #log: () => string;
 
   private constructor(
     child: ChildProcessByStdio<null, Readable, Readable>,
     ready: ReadyLine,
-    { end, log }: { readonly end: Promise<ProcessEnd>; readonly log: () => string },
+    { end, log }: { readonly end: Promise<ProcessExit>; readonly log: () => string },
   ) {
     this.#log = log;
     this.#child = child;
@@ -55,7 +55,7 @@ export class ServerProcess {
   ): Promise<ServerProcess> {
     const ports = ["--grpc-addr", ":0", "--http-addr", ":0", "--resp-addr", ":0"];
     const child = startCommand(["serve", "--data-dir", dataDir, ...ports, ...flags], options);
-    const end = endOf(child);
+    const end = waitForExit(child);
     let log = "";
     child.stderr.on("data", (chunk: Buffer) => (log += String(chunk)));
     const line = once(createInterface(child.stdout), "line").then(([text]) => String(text));
@@ -104,7 +104,7 @@ export class ServerProcess {
   }
 
   /** Sends the signal and waits for the process to exit. */
-  async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<ProcessEnd> {
+  async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<ProcessExit> {
     this.signal(signal);
     return this.#end;
   }
@@ -114,8 +114,8 @@ export class ServerProcess {
 export function runCommand(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
-): Promise<ProcessEnd> {
-  return endOf(startCommand(args, { environment }));
+): Promise<ProcessExit> {
+  return waitForExit(startCommand(args, { environment }));
 }
 
 /** Starts `cronosdb` with these arguments. */
@@ -131,9 +131,9 @@ export function startCommand(
 }
 
 /** Waits for a process to exit and returns its status and output. */
-export async function endOf(
+export async function waitForExit(
   child: ChildProcessByStdio<null, Readable, Readable>,
-): Promise<ProcessEnd> {
+): Promise<ProcessExit> {
   let stdout = "";
   let stderr = "";
   child.stdout.on("data", (chunk: Buffer) => (stdout += String(chunk)));

@@ -15,7 +15,7 @@ interface Ports {
   readonly resp: number;
 }
 
-export class ServerTurns {
+export class RotatingServers {
   readonly #directory: string;
   readonly #ports: readonly Ports[];
   #turn = 0;
@@ -27,11 +27,11 @@ export class ServerTurns {
   }
 
   /** Allocates ports for `count` servers and starts the first. Cleans up when the test ends. */
-  static async start(t: TestContext, count: number): Promise<ServerTurns> {
+  static async start(t: TestContext, count: number): Promise<RotatingServers> {
     const directory = mkdtempSync(join(tmpdir(), "cronosdb-turns-"));
     const ports: Ports[] = [];
     while (ports.length < count) ports.push({ grpc: await freePort(), resp: await freePort() });
-    const turns = new ServerTurns(directory, ports);
+    const turns = new RotatingServers(directory, ports);
     t.after(async () => {
       await turns.end("SIGKILL");
       rmSync(directory, { recursive: true, force: true });

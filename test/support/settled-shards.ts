@@ -9,10 +9,10 @@ import { until } from "./until.ts";
 /** The polling interval. Status requests load every shard, which would disturb measurements. */
 const STATUS_PAUSE_MS = 400;
 
-export const twoShards: readonly string[] = ["--processes", "2", "--shard-ports", "0"];
+export const twoShardFlags: readonly string[] = ["--processes", "2", "--shard-ports", "0"];
 
 /** Waits until no move is running and each shard has a leader and `followers` followers. */
-export function settledShards(
+export function waitForStableShards(
   node: Pick<NodeProcess, "url"> & { readonly log?: string },
   followers: number,
 ): Promise<ShardsStatus> {
@@ -34,7 +34,7 @@ export function settledShards(
 }
 
 /** Waits until no move is running and all shards are fully replicated on exactly these nodes. */
-export function settledReplicas(nodes: readonly NodeProcess[]): Promise<ShardsStatus> {
+export function waitForStableReplicas(nodes: readonly NodeProcess[]): Promise<ShardsStatus> {
   const names = nodes.map(({ name }) => name).sort();
   let last: ShardsStatus | undefined;
   const probe = async (): Promise<ShardsStatus | false> => {

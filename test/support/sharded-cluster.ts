@@ -36,7 +36,7 @@ import { noFaults, SimulatedStream } from "./simulated-stream.ts";
 import type { SimulatedStreamConnection } from "./simulated-stream.ts";
 
 const PORT = 5484;
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 export const REPLACE_AFTER_MS = 8_000;
 const ordinary = { ...noFaults, delayMsMax: 4 };
 const cutOff = { ...noFaults, lostMessage: 1, noAnswerToRead: 1 };
@@ -335,7 +335,7 @@ export class ShardedCluster {
 
   /** Waits until all shards are up and no move is running. */
   async settled(): Promise<void> {
-    for (const end = this.time.monotonic() + PATIENCE_MS; ; await this.time.advance(500)) {
+    for (const end = this.time.monotonic() + TIMEOUT_MS; ; await this.time.advance(500)) {
       const status = await this.until((await this.control()).status());
       if (!status.isMoving && status.shards.every(({ isUp }) => isUp)) return;
       assert.ok(this.time.monotonic() < end, JSON.stringify(status));
@@ -343,7 +343,7 @@ export class ShardedCluster {
   }
 
   async when(isSo: () => boolean): Promise<void> {
-    for (const end = this.time.monotonic() + PATIENCE_MS; !isSo(); await this.time.advance(20)) {
+    for (const end = this.time.monotonic() + TIMEOUT_MS; !isSo(); await this.time.advance(20)) {
       assert.ok(this.time.monotonic() < end, `It hangs; leaders: ${String(this.leaders)}`);
     }
   }

@@ -12,7 +12,11 @@ export async function createMaps(all: SimulatedShards): Promise<void> {
 }
 
 /** Connects a client to the process of a shard and selects the namespace `name`. */
-export async function clientIn(all: SimulatedShards, name: string, door = 0): Promise<PipeClient> {
+export async function connectToNamespace(
+  all: SimulatedShards,
+  name: string,
+  door = 0,
+): Promise<PipeClient> {
   const client = all.connect(door);
   await all.until(client.call(`NAMESPACE USE ${name}`));
   return client;
@@ -26,6 +30,6 @@ export function entryCounts(all: SimulatedShards): number[] {
 }
 
 /** Returns a command that sets an entry to the versionstamp of its transaction. */
-export function stamping(key: string): string[] {
+export function versionstampCommand(key: string): string[] {
   return ["ZMUTATE", key, "\0".repeat(14), "SET_VERSIONSTAMPED_VALUE"];
 }

@@ -4,7 +4,7 @@
  * it is in at that moment.
  */
 import assert from "node:assert/strict";
-import type { ServerTurns } from "./server-turns.ts";
+import type { RotatingServers } from "./server-turns.ts";
 
 export interface FailoverSteps<T> {
   /** Runs after all tests have requested the failover, just before the server is stopped. */
@@ -23,13 +23,13 @@ interface Request {
 }
 
 export class SharedFailovers {
-  readonly #turns: ServerTurns;
+  readonly #turns: RotatingServers;
   readonly #signals: NodeJS.Signals[];
   readonly #requests: Request[] = [];
   #running = 0;
 
   /** `signals` lists the signal that stops the server in each successive failover. */
-  constructor(turns: ServerTurns, signals: readonly NodeJS.Signals[]) {
+  constructor(turns: RotatingServers, signals: readonly NodeJS.Signals[]) {
     this.#turns = turns;
     this.#signals = [...signals];
   }

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { ShellMachine } from "./shell-machine.ts";
 import type { MachineOptions } from "./shell-machine.ts";
-import { wholeServer } from "./whole-server.ts";
+import { startInProcessServer } from "./whole-server.ts";
 
 export async function shellFixture(t: TestContext, flags: Record<string, string> = {}) {
-  const server = await wholeServer(t, flags);
+  const server = await startInProcessServer(t, flags);
   // Disable the timeout of tab completion, which a slow machine could exceed.
   t.mock.method(AbortSignal, "timeout", () => new AbortController().signal);
   const machine = (options: MachineOptions = {}): ShellMachine => {

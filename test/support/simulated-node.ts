@@ -13,7 +13,7 @@ import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 
 /** How a process ended. */
-export type Death = "kill" | "power loss";
+export type CrashKind = "kill" | "power loss";
 
 export class SimulatedNode {
   readonly random: SeededRandom;
@@ -41,7 +41,7 @@ export class SimulatedNode {
   }
 
   /** Ends the running process; its timers never fire again. The machine is down for `downMs`. */
-  die(death: Death, downMs = 0): void {
+  die(death: CrashKind, downMs = 0): void {
     this.disk = death === "kill" ? this.disk.kill() : this.disk.crash();
     // Reopening the tree invalidates the dead process's handle, as the disk does for its files.
     openMemoryTree(this.storage);

@@ -27,15 +27,15 @@ import { serveShard } from "../../src/server/processes/serve-shard.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 import { NodeClock } from "./node-clock.ts";
 import { PipeClient } from "./pipe-client.ts";
-import type { Death } from "./simulated-node.ts";
+import type { CrashKind } from "./simulated-node.ts";
 import type { Disk } from "../../src/ports/disk.ts";
 import type { Routing } from "../../src/protocols/resp/routing/routing.ts";
 
 const SHARED_PORT = 5484;
 /** The simulated time after which until() reports a hang. */
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
-export interface ShardsPlan {
+export interface SimulatedShardsOptions {
   /** The number of shard processes. */
   readonly count: number;
   /** The number of shards that initially own slots. By default all shards do. */
@@ -50,12 +50,12 @@ export interface ShardsPlan {
 }
 
 /** The state of a shard that survives a restart of its process. */
-export interface Storage {
+export interface SimulatedShardStorage {
   disk: SimulatedDisk;
   readonly tree: MemoryTreeStorage;
 }
 
-export interface Life {
+export interface SimulatedShardProcess {
   readonly clock: NodeClock;
   readonly host: SimulatedHost;
   readonly ports: Map<number, Acceptor>;
@@ -69,13 +69,13 @@ export interface Life {
 export class SimulatedShards {
   readonly time = new SimulatedClock();
   readonly random: SeededRandom;
-  readonly storages: Storage[];
-  readonly lives: (Life | undefined)[] = [];
+  readonly storages: SimulatedShardStorage[];
+  readonly lives: (SimulatedShardProcess | undefined)[] = [];
   readonly faults: unknown[] = [];
-  readonly #plan: ShardsPlan;
+  readonly #plan: SimulatedShardsOptions;
   readonly #network: SimulatedNetwork;
 
-  constructor(plan: ShardsPlan) {
+  constructor(plan: SimulatedShardsOptions) {
     const random = new SeededRandom(plan.seed ?? 1);
     this.random = random;
     this.#plan = plan;
@@ -85,7 +85,7 @@ export class SimulatedShards {
   }
 
   /** Starts the shards for one test. The test fails if any shard reports an internal fault. */
-  static async start(t: TestContext, plan: ShardsPlan): Promise<SimulatedShards> {
+  static async start(t: TestContext, plan: SimulatedShardsOptions): Promise<SimulatedShards> {
     const all = new SimulatedShards(plan);
     t.after(() => {
       for (const shard of all.storages.keys()) all.kill(shard);
@@ -100,12 +100,12 @@ export class SimulatedShards {
     return this.#plan.count;
   }
 
-  newStorage(): Storage {
+  newStorage(): SimulatedShardStorage {
     return { disk: new SimulatedDisk(this.random), tree: new MemoryTreeStorage() };
   }
 
   /** Copies a shard's log to new storage. The copy is complete unless the log was trimmed. */
-  async copyOf(shard: number): Promise<Storage> {
+  async copyOf(shard: number): Promise<SimulatedShardStorage> {
     const { disk } = must(this.storages[shard]);
     const copy = this.newStorage();
     await copy.disk.makeDirectory("data/records");
@@ -155,7 +155,12 @@ export class SimulatedShards {
   /** Starts a shard's process and resolves when it is ready. Never resolves if it is killed. */
   async open(own: number): Promise<void> {
     const clock = new NodeClock(this.time);
-    const life: Life = { clock, host: this.#network.host(), ports: new Map(), clients: [] };
+    const life: SimulatedShardProcess = {
+      clock,
+      host: this.#network.host(),
+      ports: new Map(),
+      clients: [],
+    };
     this.lives[own] = life;
     const { disk, tree } = must(this.storages[own]);
     const openBaseTree = async () => openMemoryTree(tree);
@@ -182,7 +187,7 @@ export class SimulatedShards {
     Object.assign(life, { engine, shards, routing, relayLink });
   }
 
-  kill(shard: number, death: Death = "kill"): void {
+  kill(shard: number, death: CrashKind = "kill"): void {
     const life = this.lives[shard];
     const storage = must(this.storages[shard]);
     if (life === undefined) return;
@@ -195,7 +200,7 @@ export class SimulatedShards {
     for (const client of life.clients) client.close();
   }
 
-  async restart(shard: number, death: Death = "kill"): Promise<void> {
+  async restart(shard: number, death: CrashKind = "kill"): Promise<void> {
     this.kill(shard, death);
     await this.until(this.open(shard));
     await this.time.advance(100);
@@ -244,7 +249,7 @@ export class SimulatedShards {
     let isSettled = false;
     const note = (): void => void (isSettled = true);
     promise.then(note, note);
-    const end = this.time.monotonic() + PATIENCE_MS;
+    const end = this.time.monotonic() + TIMEOUT_MS;
     const isOver = (): boolean => isSettled || this.time.monotonic() > end;
     while (!isOver()) await this.time.advance(stepMs);
     assert.ok(isSettled, "It hangs");

@@ -17,20 +17,20 @@ import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { dispatch, startRelay } from "../../src/protocols/mongo/dispatch.ts";
 import { MongoServer } from "../../src/protocols/mongo/mongo-server.ts";
 import type { MongoIsolation } from "../../src/protocols/mongo/sessions/isolation.ts";
-import { documentOf, encoded, plain } from "./documents-fixture.ts";
+import { documentOf, encodeObject, toPlain } from "./documents-fixture.ts";
 import { latch } from "./library-database.ts";
-import type { Life, ShardsPlan } from "./simulated-shards.ts";
+import type { SimulatedShardProcess, SimulatedShardsOptions } from "./simulated-shards.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
 
-export type Plain = Readonly<Record<string, unknown>>;
+export type PlainDocument = Readonly<Record<string, unknown>>;
 
 export interface PlainCursor {
   readonly id: bigint;
-  readonly firstBatch?: Plain[];
-  readonly nextBatch?: Plain[];
+  readonly firstBatch?: PlainDocument[];
+  readonly nextBatch?: PlainDocument[];
 }
 
-type Plan = Partial<ShardsPlan> & { readonly isolation?: MongoIsolation };
+type Plan = Partial<SimulatedShardsOptions> & { readonly isolation?: MongoIsolation };
 
 const ends = { remoteAddress: "127.0.0.1:1", localAddress: "127.0.0.1:2", reachedAt: "here:2" };
 const connection = { ...ends, isWaiting: false, destroy: () => {}, closeSoon: () => {} };
@@ -38,7 +38,7 @@ const connection = { ...ends, isWaiting: false, destroy: () => {}, closeSoon: ()
 export class BucketShards {
   readonly all: SimulatedShards;
   readonly #isolation: MongoIsolation;
-  readonly #servers = new WeakMap<Life, MongoServer>();
+  readonly #servers = new WeakMap<SimulatedShardProcess, MongoServer>();
 
   private constructor(all: SimulatedShards, isolation: MongoIsolation = "serializable") {
     this.all = all;
@@ -49,47 +49,51 @@ export class BucketShards {
     return new BucketShards(await SimulatedShards.start(t, { count: 3, ...plan }), isolation);
   }
 
-  /** Starts shards with a bucket "b" of numbered() documents, divided by `key`. */
+  /** Starts shards with a bucket "b" of keyedDocuments() documents, divided by `key`. */
   static async divided(t: TestContext, count: number, key = "_id"): Promise<BucketShards> {
     const db = await BucketShards.start(t);
-    if (count > 0) await db.run({ insert: "b", documents: numbered(count) });
+    if (count > 0) await db.run({ insert: "b", documents: keyedDocuments(count) });
     await db.divide("b", key);
     return db;
   }
 
   /** Sends a command without advancing the clock. Never resolves if the process is killed. */
-  async send(command: Plain, process = 0): Promise<Plain> {
+  async send(command: PlainDocument, process = 0): Promise<PlainDocument> {
     const server = this.all.lives.map((life) => life?.relayLink && this.#serverOf(life))[process];
     if (server === undefined) return { code: mongoCodes.HostUnreachable };
-    const body = encoded({ ...command, $db: command["$db"] ?? "global" });
+    const body = encodeObject({ ...command, $db: command["$db"] ?? "global" });
     const head = { requestId: 1, isOld: false, database: undefined, wantsAnswer: true };
     const client = new MongoClient(server, connection);
     const reply = await dispatch(client, { ...head, body, sequences: new Map() }, mongoCommands);
     const answer = await Promise.resolve(reply.settled).then(() => reply.document, reply.instead);
-    return plain(readDocument(answer)) as Plain;
+    return toPlain(readDocument(answer)) as PlainDocument;
   }
 
-  ask(command: Plain, process = 0): Promise<Plain> {
+  ask(command: PlainDocument, process = 0): Promise<PlainDocument> {
     return this.all.until(this.send(command, process), 1);
   }
 
   /** Sends a command, advances the clock until the reply arrives, and asserts success. */
-  async run(command: Plain, process = 0): Promise<Plain> {
+  async run(command: PlainDocument, process = 0): Promise<PlainDocument> {
     const answer = await this.ask(command, process);
     assert.deepEqual(answer["errmsg"] ?? answer["writeErrors"], undefined);
     return answer;
   }
 
-  async find(bucket: string, options: Plain = {}, process = 0): Promise<Plain[]> {
-    return batchOf(await this.run({ find: bucket, batchSize: 1e6, ...options }, process));
+  async find(bucket: string, options: PlainDocument = {}, process = 0): Promise<PlainDocument[]> {
+    return cursorBatchOf(await this.run({ find: bucket, batchSize: 1e6, ...options }, process));
   }
 
-  async aggregate(bucket: string, pipeline: readonly Plain[], process = 0): Promise<Plain[]> {
+  async aggregate(
+    bucket: string,
+    pipeline: readonly PlainDocument[],
+    process = 0,
+  ): Promise<PlainDocument[]> {
     const cursor = { batchSize: 1e6 };
-    return batchOf(await this.run({ aggregate: bucket, pipeline, cursor }, process));
+    return cursorBatchOf(await this.run({ aggregate: bucket, pipeline, cursor }, process));
   }
 
-  divide(bucket: string, key = "_id"): Promise<Plain> {
+  divide(bucket: string, key = "_id"): Promise<PlainDocument> {
     return this.run({ shardCollection: `global.${bucket}`, key: { [key]: 1 }, $db: "admin" });
   }
 
@@ -107,10 +111,10 @@ export class BucketShards {
 
   /** Returns a MongoDB transaction that begins with its first command. */
   transaction(session: number) {
-    const inside = { ...retryable(session, 1), autocommit: false };
-    let start: Plain = { startTransaction: true };
+    const inside = { ...retryableWriteFields(session, 1), autocommit: false };
+    let start: PlainDocument = { startTransaction: true };
     return {
-      ask: (command: Plain): Promise<Plain> => {
+      ask: (command: PlainDocument): Promise<PlainDocument> => {
         const answer = this.ask({ ...command, ...inside, ...start });
         start = {};
         return answer;
@@ -148,7 +152,7 @@ export class BucketShards {
     return open;
   }
 
-  #serverOf(life: Life): MongoServer {
+  #serverOf(life: SimulatedShardProcess): MongoServer {
     return getOrCreate(this.#servers, life, () => {
       const engine = must(life.engine);
       const relayLink = must(life.relayLink);
@@ -174,44 +178,48 @@ export async function plantDuplicates(
     await shardParts.shard.execute((tx) => {
       const bucket = must(catalog.find(tx, globalNamespaceId, name));
       const writer = new BucketWriter({ tx, catalog, bucket, fullName: name });
-      for (const _id of ids) writer.insert(encoded({ _id, k: keyOn(shard) }));
+      for (const _id of ids) writer.insert(encodeObject({ _id, k: shardKeyValueFor(shard) }));
       writer.finish();
     });
   }
 }
 
 /** Returns a value of the shard key "k" that hashes to the given shard out of three. */
-export function keyOn(shard: number): number {
+export function shardKeyValueFor(shard: number): number {
   const layout = { shards: [0, 1, 2], key: documentOf({ k: 1 }) };
   let k = 0;
-  while (shardOfDocument(layout, encoded({ k })) !== shard) k++;
+  while (shardOfDocument(layout, encodeObject({ k })) !== shard) k++;
   return k;
 }
 
-export function numbered(count: number, from = 0): Plain[] {
+export function keyedDocuments(count: number, from = 0): PlainDocument[] {
   return Array.from({ length: count }, (_, at) => ({ _id: from + at, k: (from + at) % 10 }));
 }
 
-export function batchOf(answer: Plain): Plain[] {
+export function cursorBatchOf(answer: PlainDocument): PlainDocument[] {
   const { firstBatch, nextBatch } = answer["cursor"] as PlainCursor;
   return must(firstBatch ?? nextBatch);
 }
 
-export function cursorIdOf(answer: Plain): bigint {
+export function cursorIdOf(answer: PlainDocument): bigint {
   return (answer["cursor"] as PlainCursor).id;
 }
 
 /** Returns the error code of a command, or of its first failed statement. */
-export function errorCodeOf(answer: Plain): unknown {
-  return answer["code"] ?? (answer["writeErrors"] as Plain[] | undefined)?.[0]?.["code"];
+export function errorCodeOf(answer: PlainDocument): unknown {
+  return answer["code"] ?? (answer["writeErrors"] as PlainDocument[] | undefined)?.[0]?.["code"];
 }
 
 /** Builds an update command for the bucket "b". */
-export function updateOf(q: Plain, u: unknown, options: Plain = {}): Plain {
+export function updateCommand(
+  q: PlainDocument,
+  u: unknown,
+  options: PlainDocument = {},
+): PlainDocument {
   return { update: "b", updates: [{ q, u, ...options }] };
 }
 
 /** Returns the session fields that make a write retryable. */
-export function retryable(session: number, number: number): Plain {
+export function retryableWriteFields(session: number, number: number): PlainDocument {
   return { lsid: { id: new Binary(4, Buffer.alloc(16, session)) }, txnNumber: BigInt(number) };
 }

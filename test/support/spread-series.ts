@@ -7,31 +7,34 @@ import { parseQuery } from "../../src/influxql/parse.ts";
 import { TIME_MAX, TIME_MIN } from "../../src/models/series/catalog/series-time.ts";
 import type { WriteReport } from "../../src/models/series/lines/write-report.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
-import type { ShardsPlan } from "./simulated-shards.ts";
+import type { SimulatedShardsOptions } from "./simulated-shards.ts";
 
 /** The time at which a simulated clock starts. */
-export const START = Date.UTC(2030, 0, 1) / 1_000;
+export const START_SECONDS = Date.UTC(2030, 0, 1) / 1_000;
 export const hosts = Array.from({ length: 12 }, (_, n) => `h${String(n).padStart(2, "0")}`);
 
 /** Returns line protocol with one point for each host. */
-export function ofHosts(fields: string, second: number, name = "m"): string {
+export function pointPerHost(fields: string, second: number, name = "m"): string {
   return hosts.map((host) => `${name},host=${host} ${fields} ${second}`).join("\n");
 }
 
 /** Repeats the lines until the body is large enough to be parsed by another process. */
-export function large(lines: string): string {
+export function repeatToDirectWriteSize(lines: string): string {
   return `${lines}\n`.repeat(Math.ceil(DIRECT_BYTES_MIN / lines.length));
 }
 
-export class SpreadSeries {
+export class SeriesShards {
   readonly all: SimulatedShards;
 
   constructor(all: SimulatedShards) {
     this.all = all;
   }
 
-  static async start(t: TestContext, plan: ShardsPlan = { count: 3 }): Promise<SpreadSeries> {
-    const series = new SpreadSeries(await SimulatedShards.start(t, plan));
+  static async start(
+    t: TestContext,
+    plan: SimulatedShardsOptions = { count: 3 },
+  ): Promise<SeriesShards> {
+    const series = new SeriesShards(await SimulatedShards.start(t, plan));
     await series.ask("CREATE DATABASE db");
     return series;
   }
@@ -129,11 +132,11 @@ export function sum(numbers: readonly number[]): number {
 }
 
 /** Asserts that `run` has the same result on one shard as on three, and returns the result. */
-export async function asWithOne<T>(
+export async function assertSameAsSingleShard<T>(
   t: TestContext,
-  run: (series: SpreadSeries) => Promise<T>,
+  run: (series: SeriesShards) => Promise<T>,
 ): Promise<T> {
-  const one = await run(await SpreadSeries.start(t, { count: 1 }));
-  assert.deepEqual(await run(await SpreadSeries.start(t)), one);
+  const one = await run(await SeriesShards.start(t, { count: 1 }));
+  assert.deepEqual(await run(await SeriesShards.start(t)), one);
   return one;
 }

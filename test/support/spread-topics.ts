@@ -13,7 +13,7 @@ import { sleep } from "../../src/ports/sleep.ts";
 import { partitionShardsOf, partitionsOn } from "../../src/sharding/topics/topic-place.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
-import type { ShardsPlan } from "./simulated-shards.ts";
+import type { SimulatedShardsOptions } from "./simulated-shards.ts";
 
 /** A subscriber that records its deliveries and notifications. */
 export class Inbox implements EncodedSubscriber {
@@ -46,7 +46,10 @@ export class TopicShards {
     this.all = all;
   }
 
-  static async start(t: TestContext, plan: Partial<ShardsPlan> = {}): Promise<TopicShards> {
+  static async start(
+    t: TestContext,
+    plan: Partial<SimulatedShardsOptions> = {},
+  ): Promise<TopicShards> {
     return new TopicShards(await SimulatedShards.start(t, { count: 3, balancer: "off", ...plan }));
   }
 

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { steadyFlags } from "./cluster-deadlines.ts";
+import { longLeaseFlags } from "./cluster-deadlines.ts";
 import { RespConnection } from "./resp-connection.ts";
 import { ServerProcess } from "./server-process.ts";
 import type { ProgramOptions } from "./server-process.ts";
@@ -21,7 +21,7 @@ export async function startNode(
   options: ProgramOptions = {},
 ): Promise<StartedNode> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-node-"));
-  const starting = ServerProcess.start(directory, [...steadyFlags, ...flags], options);
+  const starting = ServerProcess.start(directory, [...longLeaseFlags, ...flags], options);
   t.after(async () => {
     await starting.then(
       (server) => server.stop("SIGKILL"),

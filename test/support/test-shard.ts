@@ -49,12 +49,12 @@ export async function openWithRows(...keys: Key[]): Promise<TestShard> {
 }
 
 /** Yields to the event loop for one tick. */
-export function turn(): Promise<void> {
+export function nextTick(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
 /** Formats all rows as "key=value key=value". */
-export function rowsOf(view: ReadView): string {
+export function formatRows(view: ReadView): string {
   return Array.from(view.range("", undefined), ([key, value]) => `${key}=${text(value)}`).join(" ");
 }
 

@@ -20,7 +20,7 @@ export function seeds(small: number, long = small): number[] {
 }
 
 /** Calls `run` and adds the seed to the message of any error, so that it can be replayed. */
-export async function replayable<T>(seed: number, run: () => Promise<T>): Promise<T> {
+export async function reportSeedOnFailure<T>(seed: number, run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {

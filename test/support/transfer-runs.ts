@@ -9,14 +9,14 @@ function tallyOf(checkpoint?: Checkpoint): TransferTally {
   return new TransferTally("items", { write: undefined, now: () => 0 }, checkpoint);
 }
 
-export async function summaryOf(run: Run, checkpoint?: Checkpoint): Promise<string> {
+export async function runAndSummarize(run: Run, checkpoint?: Checkpoint): Promise<string> {
   const tally = tallyOf(checkpoint);
   await run(tally);
   return tally.summary();
 }
 
 /** Interrupts a run at checkpoint `count` and resumes it. Returns the item count of each part. */
-export async function interruptedAndResumed(run: Run, count = 1): Promise<[number, number]> {
+export async function interruptAndResume(run: Run, count = 1): Promise<[number, number]> {
   const marks = new Map<string, string>();
   let left = count;
   const reach = (part: string, mark: string): void => {

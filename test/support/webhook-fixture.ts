@@ -8,11 +8,11 @@ import type {
 } from "../../src/engine/webhooks/webhook.ts";
 import { EngineFixture } from "./engine-fixture.ts";
 
-export const everybody = { namespace: "global", account: undefined };
-export const name = { topic: "t", group: "g" };
+export const unrestrictedCaller = { namespace: "global", account: undefined };
+export const webhookName = { topic: "t", group: "g" };
 export const url = "https://a.example/hook/7?token=x";
 
-export class Receiver implements WebhookSender {
+export class FakeWebhookReceiver implements WebhookSender {
   readonly posts: WebhookPost[] = [];
   /** The responses to the next posts. Once they are used up, posts get status 204. */
   readonly answers: (Partial<WebhookResponse> | Error | "none")[] = [];
@@ -37,12 +37,12 @@ export class Receiver implements WebhookSender {
   }
 }
 
-export async function setUp(t: TestContext) {
+export async function startWebhookFixture(t: TestContext) {
   const db = await EngineFixture.start(t, { topic: { maxAttempts: 4 } });
-  const receiver = new Receiver();
+  const receiver = new FakeWebhookReceiver();
   db.engine.webhooks.start(receiver);
   const put = (more: Partial<WebhookRequest> = {}) => {
-    return db.engine.webhooks.put(everybody, name, { url, ...more });
+    return db.engine.webhooks.put(unrestrictedCaller, webhookName, { url, ...more });
   };
   const publish = async (id: string): Promise<void> => {
     await db.publish(id);

@@ -12,7 +12,7 @@ import { RespConnection } from "./resp-connection.ts";
 import { until } from "./until.ts";
 
 /** Starts a server for one test. The test can modify `flags` later and trigger a reload. */
-export async function wholeServer(
+export async function startInProcessServer(
   t: TestContext,
   flags: Readonly<Record<string, string>> = {},
   clock: Clock = new RealClock(),
@@ -64,10 +64,10 @@ export async function wholeServer(
   };
 }
 
-export type WholeServer = Awaited<ReturnType<typeof wholeServer>>;
+export type InProcessServer = Awaited<ReturnType<typeof startInProcessServer>>;
 
 /** Runs CLIENT LIST on `admin` and returns the fields of each client. */
-export async function listed(
+export async function listClients(
   admin: RespConnection,
   filter = "",
 ): Promise<readonly Readonly<Record<string, string>>[]> {

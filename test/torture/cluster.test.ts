@@ -11,11 +11,11 @@ import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { RandomHistory } from "../isolation/random-history.ts";
 import { requireServer } from "../support/real-server.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
-import { isTorture, replayable, rounds, seeds } from "../support/torture.ts";
+import { isTorture, reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
 import { until } from "../support/until.ts";
 import { EventClients } from "./cluster/event-clients.ts";
-import { Faults } from "./cluster/faults.ts";
-import { FragileCluster } from "./cluster/fragile-cluster.ts";
+import { FaultInjector } from "./cluster/faults.ts";
+import { FaultInjectionCluster } from "./cluster/fragile-cluster.ts";
 import { RegisterClients } from "./cluster/register-clients.ts";
 import { connectTo, outcomeOf, visitNodes } from "./cluster/visit-nodes.ts";
 
@@ -27,19 +27,19 @@ const settleMsMax = 60_000;
 type Use = (redis: Redis, random: SeededRandom) => Promise<void>;
 
 class Run {
-  readonly #world: FragileCluster;
+  readonly #world: FaultInjectionCluster;
   readonly #random: SeededRandom;
   readonly #over = new AbortController();
   readonly registers = new RegisterClients();
   readonly transactions = new RandomHistory({ mayEnd: true });
   readonly events: EventClients;
-  readonly faults: Faults;
+  readonly faults: FaultInjector;
 
-  constructor(world: FragileCluster, random: SeededRandom) {
+  constructor(world: FaultInjectionCluster, random: SeededRandom) {
     this.#world = world;
     this.#random = random;
     this.events = new EventClients(world.offsetsMs);
-    this.faults = new Faults(world, random);
+    this.faults = new FaultInjector(world, random);
   }
 
   /** Runs clients and faults for `ms`. Rejects with the first violation that a client detects. */
@@ -120,7 +120,7 @@ async function torture(context: TestContext, program: string, seed: number): Pro
   const offsetsMs = [0, 1, 2].map(() => {
     return areClocksWrong ? random.below(2 * offsetMsMax) - offsetMsMax : 0;
   });
-  const world = await FragileCluster.start(program, offsetsMs);
+  const world = await FaultInjectionCluster.start(program, offsetsMs);
   const run = new Run(world, random);
   const { faults } = run;
   try {
@@ -143,6 +143,6 @@ async function torture(context: TestContext, program: string, seed: number): Pro
 for (const seed of seeds(1, 20)) {
   test(`a cluster keeps its promises whatever fails, seed ${seed}`, async (t) => {
     const program = requireServer(t, "nats-server");
-    if (program !== undefined) await replayable(seed, () => torture(t, program, seed));
+    if (program !== undefined) await reportSeedOnFailure(seed, () => torture(t, program, seed));
   });
 }

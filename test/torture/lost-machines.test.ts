@@ -15,7 +15,7 @@ import type { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
-import { settledReplicas } from "../support/settled-shards.ts";
+import { waitForStableReplicas } from "../support/settled-shards.ts";
 import { until } from "../support/until.ts";
 
 const SHARDS = 3;
@@ -43,7 +43,7 @@ async function healed({ nats, nodes }: ServerCluster): Promise<string[][]> {
   const running = nodes.filter(({ isRunning }) => isRunning);
   const isRunning = (server: string): boolean => running.some(({ name }) => name === server);
   let streams: string[][] = [];
-  await settledReplicas(running);
+  await waitForStableReplicas(running);
   const isWhole = async (): Promise<boolean> => {
     streams = await currentCopies(nats);
     return streams.every((servers) => servers.filter(isRunning).length === 3);

@@ -5,12 +5,12 @@ import { must } from "../../src/base/assert.ts";
 import { changeShards } from "../../src/cli/cluster/remote-shards.ts";
 import { connect } from "../../src/index.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { steadyFlags } from "../support/cluster-deadlines.ts";
+import { longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import { requireServer } from "../support/real-server.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
-import { settledShards, twoShards } from "../support/settled-shards.ts";
+import { waitForStableShards, twoShardFlags } from "../support/settled-shards.ts";
 import { rounds, testSeed } from "../support/torture.ts";
 import { until } from "../support/until.ts";
 import { loadSaas, SaasCustomers } from "./cluster/saas-customers.ts";
@@ -22,7 +22,7 @@ const HANDOVERS = rounds(6, 50);
 test(`a bank and examples/saas are exact through ${HANDOVERS} handovers`, async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const flags = [...twoShards, ...steadyFlags];
+  const flags = [...twoShardFlags, ...longLeaseFlags];
   const nats = await openNatsAccount(program);
   const cluster = await ServerCluster.start(nats, { count: NODES, flags });
   const closers: (() => unknown)[] = [];
@@ -30,7 +30,7 @@ test(`a bank and examples/saas are exact through ${HANDOVERS} handovers`, async 
   const { nodes } = cluster;
   const first = await cluster.leader();
   const leaderOf = async (shard: number) => {
-    return (await settledShards(first, NODES - 1)).shards[shard]?.leader;
+    return (await waitForStableShards(first, NODES - 1)).shards[shard]?.leader;
   };
   await leaderOf(0);
   const addresses = nodes.map(({ ready }) => ready.grpc);

@@ -7,7 +7,13 @@ import type { RespLink } from "../../src/cli/transfer/resp-link.ts";
 import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 import { checkCollations, writeCollations } from "./collation-contents.ts";
 import type { Query } from "./collation-contents.ts";
-import { check, checkMore, write, writeLast, writeMore } from "./contents.ts";
+import {
+  checkBaseContents,
+  checkLaterFeatures,
+  writeBaseContents,
+  writeLogOnlyKey,
+  writeLaterFeatures,
+} from "./contents.ts";
 import { checkTypes, writeTypes } from "./type-contents.ts";
 
 const FAR = new Date(Date.UTC(2090, 0, 1));
@@ -50,8 +56,8 @@ export async function writeFormat2(db: CoreDatabase): Promise<void> {
   const kept = { dedupTtlMs: FAR.getTime() - Date.now(), retentionMs: 0 };
   await db.events.configureTopic("jobs", { ...kept, partitions: 2 });
   await db.events.configureTopic("mail", kept);
-  await write(db);
-  await writeMore(db);
+  await writeBaseContents(db);
+  await writeLaterFeatures(db);
   await writeTypes(db);
   const lines = range(POINTS).map((n) => `load,host=h${n % 8} v=${n}i ${1_700_000_000 + n}`);
   await db.series("hosts").createDatabase();
@@ -62,7 +68,7 @@ export async function writeFormat2(db: CoreDatabase): Promise<void> {
   await bucket.insertMany(places);
   for (const [key, options] of indexes) await bucket.createIndex(key as never, options);
   await writeCollations(db);
-  await writeLast(db);
+  await writeLogOnlyKey(db);
 }
 
 /** Writes, over RESP, the data for which the typed client has no methods. */
@@ -83,8 +89,8 @@ export async function writeCommands(link: RespLink): Promise<void> {
 
 export async function checkFormat2(db: CoreDatabase): Promise<void> {
   await checkCollations(db);
-  await check(db);
-  await checkMore(db);
+  await checkBaseContents(db);
+  await checkLaterFeatures(db);
   await checkTypes(db);
   const [load] = await db.series("hosts").query("SELECT count(v), max(v) FROM load");
   assert.deepEqual(

@@ -16,7 +16,7 @@ import { ServerProcess } from "../support/server-process.ts";
 import { finishJobs, finishWorkflows, KEPT_MS, writeJobs } from "./format-3-jobs.ts";
 import type { Release } from "./format-3-jobs.ts";
 import { checkKeys, writeKeys } from "./format-3-keys.ts";
-import type { Ask } from "./format-3-keys.ts";
+import type { SendCommand } from "./format-3-keys.ts";
 
 export const mongoFlags = ["--mongo-addr", "127.0.0.1:0"];
 
@@ -49,7 +49,7 @@ const UNSIGNED_MAX = "18446744073709551615";
 interface Clients {
   readonly db: Database;
   readonly shop: Db;
-  readonly ask: Ask;
+  readonly ask: SendCommand;
 }
 
 async function withClients(

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 
 /** Sends a command, and resolves with its reply as text. */
-export type Ask = (...words: string[]) => Promise<string>;
+export type SendCommand = (...words: string[]) => Promise<string>;
 
 const FAR_MS = Date.UTC(2090, 0, 1);
 /** Enough elements for several rows, and for the indexes over these rows. */
@@ -13,7 +13,7 @@ const script = "return redis.call('ZCARD', KEYS[1])";
 const library = `#!lua name=sizes
 redis.register_function('length', function(keys) return redis.call('LLEN', keys[1]) end)`;
 
-export async function writeKeys(ask: Ask): Promise<void> {
+export async function writeKeys(ask: SendCommand): Promise<void> {
   const commands = [
     `RPUSH {list}old ${numbers.join(" ")}`,
     "LTRIM {list}old 2 -1",
@@ -39,7 +39,7 @@ export async function writeKeys(ask: Ask): Promise<void> {
 }
 
 /** Checks the keys, and modifies the collections to exercise their counts and indexes. */
-export async function checkKeys(ask: Ask): Promise<void> {
+export async function checkKeys(ask: SendCommand): Promise<void> {
   const replies: Readonly<Record<string, unknown>> = {
     "LRANGE list 0 -1": [numbers.slice(2, 300), "inserted", numbers.slice(300)],
     "LINDEX list 298": "inserted",

@@ -17,10 +17,10 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type { Engine } from "../../src/engine/engine.ts";
-import { write, writeLast, writeMore } from "./contents.ts";
+import { writeBaseContents, writeLogOnlyKey, writeLaterFeatures } from "./contents.ts";
 import { writeDocuments } from "./document-contents.ts";
 import { writeFormat3 } from "./format-3-contents.ts";
-import { writeOperator } from "./operator-contents.ts";
+import { writeAdminState } from "./operator-contents.ts";
 import { writeSearches } from "./search-contents.ts";
 import { writeSeries } from "./series-contents.ts";
 import { writeServerDirectories } from "./server-directories.ts";
@@ -58,13 +58,13 @@ if (version === "format-2" || version === "format-3") {
   const db = await open(directory);
   // At run time, open() returns the full engine, so these casts are safe.
   if (version === "documents") await writeDocuments(db as unknown as Engine);
-  else if (version === "operator") await writeOperator(db as unknown as Engine);
+  else if (version === "operator") await writeAdminState(db as unknown as Engine);
   else if (version === "searches") await writeSearches(db as unknown as Engine);
   else if (version === "series") await writeSeries(db);
   else if (version === "types") await writeTypes(db);
-  else await write(db);
-  if (version === "") await writeMore(db);
+  else await writeBaseContents(db);
+  if (version === "") await writeLaterFeatures(db);
   await db.close();
-  await writeLast(await open(directory));
+  await writeLogOnlyKey(await open(directory));
   process.kill(process.pid, "SIGKILL");
 }

@@ -12,7 +12,7 @@ const url = "https://shop.example/hook";
 const FAR = Date.UTC(2090, 0, 1);
 const DAY_MS = 86_400_000;
 
-export async function writeOperator(engine: Engine): Promise<void> {
+export async function writeAdminState(engine: Engine): Promise<void> {
   const { events, webhooks, limits, users } = engine;
   const monitor = engine.monitors.of("global");
   await events.configureTopic(topic, { maxAttempts: 1 });
@@ -32,7 +32,7 @@ export async function writeOperator(engine: Engine): Promise<void> {
 }
 
 /** Checks the state. The clock must be at the time of writing, as much of it expires in days. */
-export async function checkOperator(engine: Engine): Promise<void> {
+export async function checkAdminState(engine: Engine): Promise<void> {
   const { webhooks, limits, users, clock } = engine;
   const monitor = engine.monitors.of("global");
   assert.deepEqual(

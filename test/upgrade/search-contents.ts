@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import type { Engine } from "../../src/engine/engine.ts";
-import { allOf, documentOf, encoded } from "../support/documents-fixture.ts";
+import { drainCursor, documentOf, encodeObject } from "../support/documents-fixture.ts";
 
 const bucket = "shops";
 const SHOPS = 600;
@@ -30,7 +30,7 @@ export async function writeSearches(engine: Engine): Promise<void> {
   ];
   await engine.documents.insert(session.context, {
     bucket,
-    documents: [...shops, ...odd].map(encoded),
+    documents: [...shops, ...odd].map(encodeObject),
   });
   await engine.documents.createIndexes(session.context, bucket, [
     { key: documentOf({ name: "text" }) },
@@ -45,7 +45,7 @@ export async function checkSearches(engine: Engine): Promise<void> {
   const session = engine.openSession();
   const ids = async (filter: Record<string, unknown>, limit?: number): Promise<unknown[]> => {
     const request = { bucket, filter: documentOf(filter), limit };
-    const found = await allOf(await documents.find(session.context, request));
+    const found = await drainCursor(await documents.find(session.context, request));
     return found.map((each) => (each as { readonly _id: unknown })._id);
   };
   assert.deepEqual(await ids({ $text: { $search: "number599" } }), [599]);

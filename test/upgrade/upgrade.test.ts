@@ -18,9 +18,9 @@ import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { checkDocumentRows } from "../support/document-rows.ts";
 import { until } from "../support/until.ts";
-import { check, checkMore } from "./contents.ts";
+import { checkBaseContents, checkLaterFeatures } from "./contents.ts";
 import { checkDocuments } from "./document-contents.ts";
-import { checkOperator } from "./operator-contents.ts";
+import { checkAdminState } from "./operator-contents.ts";
 import { checkSearches } from "./search-contents.ts";
 import { checkSeries } from "./series-contents.ts";
 import { checkOldTypes, checkTypes } from "./type-contents.ts";
@@ -47,8 +47,8 @@ for (const version of [firstReleased, "fd97d36", "records"]) {
     const path = unpack(t, version);
     // Event ids are only deduplicated for a week after the archive was written.
     const db = await openWithClock(new SimulatedClock(writtenAt(path)), path, {});
-    await check(db);
-    if (version !== firstReleased) await checkMore(db);
+    await checkBaseContents(db);
+    if (version !== firstReleased) await checkLaterFeatures(db);
     await db.close();
     const names = await readdir(path);
     assert.deepEqual(names.toSorted(), ["in-work", "records", "store"]);
@@ -129,7 +129,7 @@ test("administrative state survives an upgrade, including from a format 1 backup
       each,
       {},
     );
-    await checkOperator(engine);
+    await checkAdminState(engine);
     await engine.close();
   }
 });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { NatsShardStream } from "../../src/log/jetstream/nats-shard-stream.ts";
-import { patient } from "../../test/support/cluster-deadlines.ts";
+import { longTimeoutOptions } from "../../test/support/cluster-deadlines.ts";
 import { requireServer } from "../../test/support/real-server.ts";
 import { SharedBrokers } from "./shared-brokers.ts";
 
@@ -26,9 +26,9 @@ test("SharedBrokers gives each test an account, and runs only while it is needed
       process.env = environment;
       const { addresses } = await openNatsAccount("unused");
       used.push(addresses);
-      const connection = await connectNats(addresses, patient);
+      const connection = await connectNats(addresses, longTimeoutOptions);
       t.after(() => connection.close());
-      const manager = await jetstreamManager(connection, { timeout: patient.timeoutMs });
+      const manager = await jetstreamManager(connection, { timeout: longTimeoutOptions.timeoutMs });
       assert.deepEqual(await manager.streams.names().next(), []);
       await NatsShardStream.open(connection, { shard: "0", replicas: 3 });
       await connection.close();

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { natsAccounts, sharedNatsVariable } from "../../test/support/nats-account.ts";
 import type { SharedNats } from "../../test/support/nats-account.ts";
 import { NatsCluster } from "../../test/support/nats-cluster.ts";
-import { programs } from "../../test/support/real-server.ts";
+import { findExecutables } from "../../test/support/real-server.ts";
 import { projectRoot } from "../source-tree.ts";
 
 type Group = readonly string[];
@@ -33,7 +33,7 @@ export class SharedBrokers {
   /** Calls `run` with the environment for the process of this group. */
   async during<T>(group: Group, run: (environment: NodeJS.ProcessEnv) => Promise<T>): Promise<T> {
     const environment = this.#environment;
-    const [program] = this.#waiting.has(group) ? programs("nats-server", environment) : [];
+    const [program] = this.#waiting.has(group) ? findExecutables("nats-server", environment) : [];
     // Without the program, the tests say themselves that it is missing.
     if (program === undefined) return run(environment);
     const { place } = await (this.#started ??= this.#start(program));

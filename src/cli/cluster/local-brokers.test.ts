@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { patient } from "../../../test/support/cluster-deadlines.ts";
+import { longTimeoutOptions } from "../../../test/support/cluster-deadlines.ts";
 import { requireServer } from "../../../test/support/real-server.ts";
 import { connectNats } from "../../log/jetstream/connect-nats.ts";
 import { LocalBrokers } from "./local-brokers.ts";
@@ -12,7 +12,7 @@ test("LocalBrokers runs three servers, one of which can be killed and started ag
   t.after(() => brokers.stop());
   const [first = ""] = brokers.serverNames;
   await brokers.kill(first);
-  const connection = await connectNats(brokers.addresses, patient);
+  const connection = await connectNats(brokers.addresses, longTimeoutOptions);
   assert.notEqual(connection.info?.server_name, first);
   await connection.close();
   await brokers.restart(first);

@@ -8,19 +8,22 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { steadyFlags } from "../../../test/support/cluster-deadlines.ts";
-import { documentedPermissions, usersWith } from "../../../test/support/nats-permissions.ts";
+import { longLeaseFlags } from "../../../test/support/cluster-deadlines.ts";
+import { documentedPermissions, natsUsersConfig } from "../../../test/support/nats-permissions.ts";
 import { startBroker } from "../../../test/support/one-broker.ts";
 import { requireServer } from "../../../test/support/real-server.ts";
 import { RespConnection } from "../../../test/support/resp-connection.ts";
 import { runCommand, ServerProcess } from "../../../test/support/server-process.ts";
-import { settledShards, twoShards } from "../../../test/support/settled-shards.ts";
+import { waitForStableShards, twoShardFlags } from "../../../test/support/settled-shards.ts";
 import { until } from "../../../test/support/until.ts";
 
 async function oneBroker(t: TestContext, program: string, own: readonly string[] = []) {
   // The NATS permissions that the manual lists for nodes and for the rebuild command.
   const permissions = documentedPermissions().replace("$JS.API.INFO", "$JS.API.STREAM.DELETE.*");
-  const broker = await startBroker(t, { program, settings: usersWith({ node: permissions }) });
+  const broker = await startBroker(t, {
+    program,
+    settings: natsUsersConfig({ node: permissions }),
+  });
   const cluster = `node:secret@${broker.address}`;
   const root = await mkdtemp(join(tmpdir(), "cronosdb-rebuild-"));
   const servers: ServerProcess[] = [];
@@ -35,7 +38,7 @@ async function oneBroker(t: TestContext, program: string, own: readonly string[]
     return servers.at(-1) as ServerProcess;
   };
   const start = async (node: string, role: string, directory = node) => {
-    const server = await serve(directory, [...flags(node), ...steadyFlags]);
+    const server = await serve(directory, [...flags(node), ...longLeaseFlags]);
     await server.logged(`Node is ${role}`, "ever");
     return server;
   };
@@ -130,11 +133,11 @@ test("a killed node is the last copy of a lost log, and rebuilds the cluster", a
 test("a killed node with two shards rebuilds the cluster", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
-  const { broker, at, start, command } = await oneBroker(t, program, twoShards);
+  const { broker, at, start, command } = await oneBroker(t, program, twoShardFlags);
   const keys = Array.from({ length: 20 }, (_, n) => `key${n}`);
   const setAll = `MSET ${keys.join(" 1 ")} 1`;
   const first = await start("n1", "leading");
-  await settledShards(first, 0);
+  await waitForStableShards(first, 0);
   await check(first, setAll, "+OK");
   // The file is written before each flush, so its second change shows that the first flush has
   // ended.
@@ -153,7 +156,7 @@ test("a killed node with two shards rebuilds the cluster", async (t) => {
   assert.match(rebuilt.stdout, /^REMOVED Stream cronosdb-log-1-lease$/m, rebuilt.stderr);
   const n1 = await start("n1", "leading");
   await start("n2", "following", "n2-new");
-  await settledShards(n1, 1);
+  await waitForStableShards(n1, 1);
   await check(n1, `EXISTS ${keys.join(" ")}`, `:${keys.length}`);
   await check(n1, setAll, "+OK");
   const verified = await runCommand(["cluster", "verify", n1.url("")]);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openWithRows, rowsOf } from "../../../test/support/test-shard.ts";
+import { openWithRows, formatRows } from "../../../test/support/test-shard.ts";
 import { RowCodec } from "../../store/lmdb/row-codec.ts";
 import { recoverRowValues, repairRows } from "./plan-rows.ts";
 
@@ -24,7 +24,7 @@ test("repairRows() recovers each row from the best available source", async () =
     log,
   );
   const { repaired, lost } = await shard.execute((tx) => repairRows(tx, rows));
-  assert.equal(rowsOf(shard.tip), "Zzzzza=0 Zzzzzc=0 Zzzzzd=0 Zzzzze=value");
+  assert.equal(formatRows(shard.tip), "Zzzzza=0 Zzzzzc=0 Zzzzzd=0 Zzzzze=value");
   assert.deepEqual(
     repaired.map((text) => text.replace(/^.*: /, "")),
     [

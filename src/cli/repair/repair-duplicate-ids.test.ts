@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { runShards } from "../../../test/support/linked-shards.ts";
-import { keyOn, plantDuplicates } from "../../../test/support/spread-buckets.ts";
+import { shardKeyValueFor, plantDuplicates } from "../../../test/support/spread-buckets.ts";
 import { must } from "../../base/assert.ts";
 import { hashedKeyPattern } from "../../models/documents/placement.ts";
 import { globalNamespaceId } from "../../models/namespaces/rows.ts";
@@ -50,7 +50,7 @@ test("open() lists all duplicate ids, and repair sets them aside without a loss"
   const db = await openEmbedded(path, quiet);
   try {
     for (const [shard, name] of ["a", "a.duplicates.1", "a.duplicates.2"].entries()) {
-      const expected = ids.map((_id) => ({ _id, k: keyOn(shard) }));
+      const expected = ids.map((_id) => ({ _id, k: shardKeyValueFor(shard) }));
       assert.deepEqual(await db.bucket(name).find().toArray(), expected);
     }
     assert.deepEqual(await db.bucket("a.duplicates.3").find().toArray(), []);

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { freePort } from "../../../test/support/real-server.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { BullmqTarget } from "./bullmq-target.ts";
 import type { TransferFlags } from "./transfer-options.ts";
 
 function publish(given: TransferFlags, payloads: readonly string[]): Promise<string> {
-  return summaryOf(async (tally) => {
+  return runAndSummarize(async (tally) => {
     const target = new BullmqTarget(given, tally);
     await target.openTopic("mails", { maxAttempts: 1 });
     await target.publish(
@@ -18,7 +18,7 @@ function publish(given: TransferFlags, payloads: readonly string[]): Promise<str
 }
 
 test("BullmqTarget predicts which jobs are written, skipped and refused", async (t) => {
-  const { http: server } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
   for (const dryRun of [true, false]) {
     assert.equal(await publish({ server, dryRun }, ["1", "2"]), "2 items written\n");
   }

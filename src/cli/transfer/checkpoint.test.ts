@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { interruptedAndResumed, summaryOf } from "../../../test/support/transfer-runs.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { interruptAndResume, runAndSummarize } from "../../../test/support/transfer-runs.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { exportRedis } from "./export-redis.ts";
 import { importInflux } from "./import-influx.ts";
 import { importRedis } from "./import-redis.ts";
@@ -34,47 +34,47 @@ async function countOf(server: string): Promise<unknown> {
 }
 
 test("resumed rows get the same ids as in an uninterrupted import", async (t) => {
-  const { http: server } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
   const file = fileOf(t, 1_200, (at) => `{"n": ${at}}`);
   const given = { server, bucket: "b" };
   const run = (tally: TransferTally) => importRows("ndjson", { file, given }, tally);
-  assert.deepEqual(await interruptedAndResumed(run), [1_000, 201]);
-  assert.match(await summaryOf(run), /^0 items written, 1200 skipped/);
+  assert.deepEqual(await interruptAndResume(run), [1_000, 201]);
+  assert.match(await runAndSummarize(run), /^0 items written, 1200 skipped/);
 });
 
 test("an import of rows as points can be resumed", async (t) => {
-  const { http: server } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
   const file = fileOf(t, 20_101, (at) => (at === 0 ? "time,v" : `${1_700_000_000 + at},1`));
   const given = { server, series: "d.m" };
-  const sent = await interruptedAndResumed((tally) => importRows("csv", { file, given }, tally));
+  const sent = await interruptAndResume((tally) => importRows("csv", { file, given }, tally));
   assert.deepEqual([...sent, await countOf(server)], [20_000, 100, 20_100]);
 });
 
 test("a line protocol import can be resumed, from a file and from a server", async (t) => {
-  const source = await wholeServer(t);
-  const target = await wholeServer(t);
+  const source = await startInProcessServer(t);
+  const target = await startInProcessServer(t);
   const text = "x".repeat(10_000);
   // With one point per hour, the copy reads one day, then 16 days, then the rest.
   const file = fileOf(t, 500, (at) => `m v=1,s="${text}" ${at}`);
   const given = { server: source.http, db: "d", precision: "h" };
-  const [first, rest] = await interruptedAndResumed((tally) => importInflux(file, given, tally));
+  const [first, rest] = await interruptAndResume((tally) => importInflux(file, given, tally));
   assert.deepEqual([first + rest, await countOf(source.http)], [500, 500]);
   assert.ok(rest > 0 && rest < 100, String(rest));
   const copy = (tally: TransferTally) => importInflux(source.http, { server: target.http }, tally);
-  const [, again] = await interruptedAndResumed(copy);
+  const [, again] = await interruptAndResume(copy);
   assert.deepEqual([again, await countOf(target.http)], [500 - 17 * 24, 500]);
 });
 
 test("a key import can be resumed, from a dump and from a server", async (t) => {
-  const { resp } = await wholeServer(t);
+  const { resp } = await startInProcessServer(t);
   const link = await openCronosRespClient({ resp }, { createsNamespace: false });
   t.after(() => link.close());
   await link.ask(["MSET", ...Array.from({ length: 1_200 }, (_, at) => [`k${at}`, at]).flat()]);
   const dump = fileOf(t, 0, String);
-  await summaryOf((tally) => exportRedis(dump, { resp }, tally));
+  await runAndSummarize((tally) => exportRedis(dump, { resp }, tally));
   for (const [namespace, source] of Object.entries({ dump, server: `redis://${resp}` })) {
     const run = (tally: TransferTally) => importRedis(source, { resp, namespace }, tally);
-    const [, rest] = await interruptedAndResumed(run, 2);
+    const [, rest] = await interruptAndResume(run, 2);
     assert.ok(rest >= 200 && rest <= 700, `${namespace}: ${rest}`);
     await link.ask(["NAMESPACE", "USE", namespace]);
     assert.equal(await link.ask(["DBSIZE"]), 1_200);

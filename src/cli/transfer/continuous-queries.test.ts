@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { createQueries } from "./continuous-queries.ts";
 
 test("createQueries() predicts that a query with a syntax error is refused", async () => {
   const select = "SELECT max(v) INTO o FROM m GROUP BY time(1h)";
   const valid = { text: `CREATE CONTINUOUS QUERY q ON d BEGIN ${select} END`, place: "A" };
   const queries = [valid, { text: "CREATE CONTINUOUS QUERY r ON d BEGIN END", place: "B" }];
-  const summary = await summaryOf(async (tally) => {
+  const summary = await runAndSummarize(async (tally) => {
     const created = await createQueries({ link: undefined, isDryRun: true }, queries, tally);
     assert.deepEqual(created, [valid]);
   });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { importInflux } from "./import-influx.ts";
 import type { InfluxImportFlags } from "./import-influx.ts";
 import { runInfluxQuery, queryRows } from "./series-schema.ts";
@@ -13,13 +13,13 @@ const definitions = `CREATE DATABASE a; CREATE DATABASE b;
   CREATE USER ${bob} WITH PASSWORD 'x'; GRANT READ ON a TO ${bob}; GRANT WRITE ON b TO ${bob}`;
 
 test("copyUsers() creates users with their grants, who cannot log in yet", async (t) => {
-  const source = await wholeServer(t);
-  const target = await wholeServer(t, { requirepass: "admin" });
+  const source = await startInProcessServer(t);
+  const target = await startInProcessServer(t, { requirepass: "admin" });
   await runInfluxQuery(new TransferHttpClient({ server: source.http }), definitions);
   const own = { server: target.http, password: "admin" };
   const to = new TransferHttpClient(own);
   const run = (given: InfluxImportFlags) => {
-    return summaryOf((tally) => importInflux(source.http, { ...own, ...given }, tally));
+    return runAndSummarize((tally) => importInflux(source.http, { ...own, ...given }, tally));
   };
   const shown = async (q: string): Promise<string> => (await queryRows(to, q)).join("; ");
 

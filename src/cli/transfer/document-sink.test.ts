@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { httpDocuments } from "../../../test/support/http-documents.ts";
+import { serveHttpDocuments } from "../../../test/support/http-documents.ts";
 import { assertDistinct } from "../../../test/support/test-layout.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { DocumentSink } from "./document-sink.ts";
 import type { DocumentTarget } from "./document-sink.ts";
@@ -10,7 +10,7 @@ import { TransferHttpClient } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 test("DocumentSink writes each document once, however often it runs", async () => {
-  const { ask, fetchPath, close } = await httpDocuments();
+  const { ask, fetchPath, close } = await serveHttpDocuments();
   const link = new TransferHttpClient({ server: new URL((await fetchPath("buckets")).url).origin });
   const write = async (given: Partial<DocumentTarget>, ...rows: readonly string[]) => {
     const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
@@ -40,7 +40,7 @@ test("DocumentSink writes each document once, however often it runs", async () =
 });
 
 test("DocumentSink reports a missing id, a duplicate id and a unique index violation", async () => {
-  const { ask, fetchPath, close } = await httpDocuments();
+  const { ask, fetchPath, close } = await serveHttpDocuments();
   const link = new TransferHttpClient({ server: new URL((await fetchPath("buckets")).url).origin });
   await ask("buckets/b/indexes", { body: { key: { u: 1 }, unique: true } });
   const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
@@ -59,7 +59,7 @@ test("DocumentSink reports a missing id, a duplicate id and a unique index viola
   const summaries: string[] = [];
   for (const isDryRun of [true, false]) {
     summaries.push(
-      await summaryOf(async (own) => {
+      await runAndSummarize(async (own) => {
         const next = new DocumentSink(link, { bucket: "b", isDryRun }, own);
         for (const u of [1, 0, 2, 2]) await next.add(new Map([["u", u]]), `Row ${u}`);
         await next.end();

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Queue } from "bullmq";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { exportBullmq } from "./export-bullmq.ts";
 import { importBullmq } from "./import-bullmq.ts";
 import { TransferHttpClient } from "./server-link.ts";
@@ -40,8 +40,8 @@ test("exportBullmq() creates jobs and schedulers that can be imported again", as
   const port = await startRedisServer(t);
   if (port === undefined) return;
   const url = `redis://127.0.0.1:${port}`;
-  const { http: server } = await wholeServer(t);
-  const { http: other } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
+  const { http: other } = await startInProcessServer(t);
   const source = apiOf(server);
   const target = apiOf(other);
   await source.post("events/batch", { events });
@@ -50,7 +50,9 @@ test("exportBullmq() creates jobs and schedulers that can be imported again", as
   }
   await source.post("pause", {});
   const run = (topic?: string) => {
-    return summaryOf((tally) => exportBullmq(url, { server, ...(topic && { topic }) }, tally));
+    return runAndSummarize((tally) =>
+      exportBullmq(url, { server, ...(topic && { topic }) }, tally),
+    );
   };
   const summary = await run();
   assert.match(summary, /no meta, except name\n.* become JSON strings\n.* get no priority\n/);
@@ -64,7 +66,7 @@ test("exportBullmq() creates jobs and schedulers that can be imported again", as
   assert.match(await run("mails"), /often of mails is there\n0 items written, 604 skipped/);
   await assert.rejects(run("none"), /No topic none: found mails/);
 
-  const imported = await summaryOf((tally) => importBullmq(url, { server: other }, tally));
+  const imported = await runAndSummarize((tally) => importBullmq(url, { server: other }, tally));
   assert.match(imported, /\n604 items written\n$/);
   const found = async (id: string): Promise<string> => {
     const event = JSON.parse(await target.get(`events/${id}`)) as Record<string, unknown>;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { httpDocuments } from "../../../test/support/http-documents.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { serveHttpDocuments } from "../../../test/support/http-documents.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { csvSource } from "./csv-source.ts";
 import { DocumentSink } from "./document-sink.ts";
@@ -22,7 +22,7 @@ const documents = [
 ];
 
 test("documents are the same after an export and an import, as lines and as a table", async () => {
-  const { ask, fetchPath, close } = await httpDocuments();
+  const { ask, fetchPath, close } = await serveHttpDocuments();
   const link = new TransferHttpClient({ server: new URL((await fetchPath("buckets")).url).origin });
   const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
   const source = { link, place: { bucket: "a" } };
@@ -89,9 +89,9 @@ test("exports count objects that look like types of Extended JSON, and continue"
   const source = { link, place: { bucket: "a" }, isPlain: true };
   const parts = new Array<string>();
   const write = async (part: string): Promise<void> => void parts.push(part);
-  const table = await summaryOf((tally) => exportDocumentsAsCsv(source, write, tally));
+  const table = await runAndSummarize((tally) => exportDocumentsAsCsv(source, write, tally));
   assert.match(table, /^1 item written, 2 refused\nDocument "a": it has an .*\nDocument "b"/);
   assert.equal(parts.join(""), "_id,v\nc,1.5\n");
-  const lines = await summaryOf((tally) => exportDocumentsAsNdjson(source, write, tally));
+  const lines = await runAndSummarize((tally) => exportDocumentsAsNdjson(source, write, tally));
   assert.match(lines, /^2 documents with an object .*\n3 items written/);
 });

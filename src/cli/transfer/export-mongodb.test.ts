@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { BSON, MongoClient } from "mongodb";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
 import type { MongoTransferFlags } from "./mongo-links.ts";
@@ -30,7 +30,7 @@ const documents = [
 const name = "a/b c+d";
 
 test("exportMongodb() writes to a folder and to a server, and both import unchanged", async (t) => {
-  const { http: server, mongo } = await wholeServer(t, { "mongo-addr": "127.0.0.1:0" });
+  const { http: server, mongo } = await startInProcessServer(t, { "mongo-addr": "127.0.0.1:0" });
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-dump-"));
   const url = `mongodb://${mongo}/?directConnection=true`;
   const client = new MongoClient(url);
@@ -48,14 +48,14 @@ test("exportMongodb() writes to a folder and to a server, and both import unchan
     return { options: all.map(({ options }) => options), found, indexes };
   };
   const run = (target: string, given: MongoTransferFlags) => {
-    return summaryOf((tally) => exportMongodb(target, { server, mongo, ...given }, tally));
+    return runAndSummarize((tally) => exportMongodb(target, { server, mongo, ...given }, tally));
   };
 
   const dumped = await run(folder, { namespace: "shop", db: "back" });
   assert.equal(dumped, "back.v is a view\n3 items written\n");
   const files = ["a%2Fb%20c%2Bd.bson", "a%2Fb%20c%2Bd.metadata.json", "v.metadata.json"];
   assert.deepEqual(readdirSync(join(folder, "back")).toSorted(), files);
-  await summaryOf((tally) => importMongodb(folder, { server, mongo }, tally));
+  await runAndSummarize((tally) => importMongodb(folder, { server, mongo }, tally));
   assert.deepEqual(await contentOf("back"), await contentOf("shop"));
 
   assert.match(await run(url, { namespace: "shop", db: "sent" }), /\n3 items written\n$/);
@@ -71,7 +71,7 @@ test("exportMongodb() writes to a folder and to a server, and both import unchan
   await client.db("long").command({ insert: long, documents });
   await run(join(folder, "cut"), { namespace: "long", db: "whole" });
   assert.match(readdirSync(join(folder, "cut/whole")).join(), /^.{208}%24[\w-]{27}\.bson,/);
-  await summaryOf((tally) => importMongodb(join(folder, "cut"), { server, mongo }, tally));
+  await runAndSummarize((tally) => importMongodb(join(folder, "cut"), { server, mongo }, tally));
   assert.equal(await client.db("whole").collection(long).countDocuments(), 3);
   await client.close();
 });

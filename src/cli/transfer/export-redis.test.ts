@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { exportRedis } from "./export-redis.ts";
 import { importRedis } from "./import-redis.ts";
 import { openCronosRespClient, openRedis } from "./redis-links.ts";
@@ -30,7 +30,7 @@ async function contentOf(link: RespLink): Promise<unknown> {
 test("exportRedis() writes to a server, and a dump that Redis and an import can load", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-rdb-"));
   t.after(() => rmSync(folder, { recursive: true }));
-  const { resp } = await wholeServer(t);
+  const { resp } = await startInProcessServer(t);
   const own = (namespace: string) =>
     openCronosRespClient({ resp, namespace }, { createsNamespace: true });
   const link = await own("shop");
@@ -45,13 +45,13 @@ test("exportRedis() writes to a server, and a dump that Redis and an import can 
   ]);
   const expected = await contentOf(link);
   const run = (target: string, db = "0") => {
-    return summaryOf((tally) => exportRedis(target, { resp, namespace: "shop", db }, tally));
+    return runAndSummarize((tally) => exportRedis(target, { resp, namespace: "shop", db }, tally));
   };
   const dump = join(folder, "dump.rdb");
   assert.equal(await run(dump, "2"), "10 items written\n");
-  await summaryOf((tally) => importRedis(dump, { resp, namespace: "back", db: "2" }, tally));
+  await runAndSummarize((tally) => importRedis(dump, { resp, namespace: "back", db: "2" }, tally));
   assert.deepEqual(await contentOf(await own("back")), expected);
-  const missing = summaryOf((tally) => exportRedis(dump, { resp, namespace: "none" }, tally));
+  const missing = runAndSummarize((tally) => exportRedis(dump, { resp, namespace: "none" }, tally));
   await assert.rejects(missing, /answers .*none/);
 
   const port = await startRedisServer(t, folder);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { copyInflux } from "./copy-influx.ts";
 import { runExport } from "./run-export.ts";
 import { exportPoints, exportQuery } from "./export-series.ts";
@@ -77,16 +77,16 @@ test("a copy and an export add no policy to those of the source", async () => {
   const show = ask("SHOW RETENTION POLICIES ON home");
   await source.post(ask('CREATE DATABASE home WITH DURATION 30d NAME "a month"'), "");
   const database = "home";
-  await summaryOf((tally) => copyInflux({ from, to, database, isDryRun: false }, tally));
+  await runAndSummarize((tally) => copyInflux({ from, to, database, isDryRun: false }, tally));
   assert.equal(await target.post(show, ""), await source.post(show, ""));
   let text = "";
   const write = async (part: string): Promise<void> => void (text += part);
-  await summaryOf((tally) => exportPoints({ link: from, database }, write, tally));
+  await runAndSummarize((tally) => exportPoints({ link: from, database }, write, tally));
   async function* parts(): AsyncGenerator<Buffer> {
     yield Buffer.from(text);
   }
   const importFile = () => {
-    return summaryOf((tally) =>
+    return runAndSummarize((tally) =>
       new LineProtocolImporter(to, { isDryRun: false }, tally).write(parts),
     );
   };
@@ -114,7 +114,7 @@ test("exportQuery() adds the measurement if there can be several, and reports ty
     let text = "";
     const write = async (part: string): Promise<void> => void (text += part);
     const place = { link, database: "db", query, format };
-    const summary = await summaryOf((tally) => exportQuery(place, write, tally));
+    const summary = await runAndSummarize((tally) => exportQuery(place, write, tally));
     return (text + summary).replaceAll("1970-01-01T00:00:01Z", "T");
   };
   const table = "time,_measurement,v\nT,cpu,1.0\nT,mem,2.0\n2 items written\n";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FlowProducer, Queue } from "bullmq";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { exportBullmq } from "./export-bullmq.ts";
 import { importBullmq } from "./import-bullmq.ts";
 import type { BullmqImportFlags } from "./import-bullmq.ts";
@@ -29,7 +29,7 @@ test("importBullmq() converts jobs to events and job schedulers to schedules", a
   await queue.upsertJobScheduler("often", { every: 90_000 }, { name: "tick" });
   await queue.upsertJobScheduler("few", { every: 60_000, limit: 5 }, { name: "tick" });
   await queue.close();
-  const { http: server } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
   const ask = (path: string) => new TransferHttpClient({ server }).text(`/api/v1/${path}`);
   const run = async (given: BullmqImportFlags): Promise<string> => {
     const tally = new TransferTally("events", { write: undefined, now: () => 0 });
@@ -77,7 +77,9 @@ test("importBullmq() converts jobs to events and job schedulers to schedules", a
   );
   assert.match(await ask("topics/held"), /"paused":true/);
   const given = { server, topic: "held" };
-  const back = await summaryOf((tally) => exportBullmq(`redis://127.0.0.1:${port}`, given, tally));
+  const back = await runAndSummarize((tally) =>
+    exportBullmq(`redis://127.0.0.1:${port}`, given, tally),
+  );
   assert.match(back, /^Queue held is paused.*\n0 items written, 2 skipped/);
 });
 
@@ -114,10 +116,10 @@ test("importBullmq() keeps repeatable jobs of BullMQ 4 and 5, and their retries"
   const repeat = { pattern: "0 0 9 * * ?", limit: 4, startDate: "2034-12-30T12:00:00.000Z" };
   const overdue = { pattern: "* * * * * *", limit: 1000 };
   await link.run([...repeatKeys(4, repeat, start), ...repeatKeys(5, overdue, Date.UTC(2020, 0))]);
-  const { http: server } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
   const ask = (path: string) => new TransferHttpClient({ server }).text(`/api/v1/${path}`);
   const run = () =>
-    summaryOf((tally) => {
+    runAndSummarize((tally) => {
       return importBullmq(url, { server, timeZone: "Asia/Tokyo" }, tally);
     });
   assert.match(await run(), /1 job of v4: the count of attempts restarts[^]*\n3 items written\n$/);
@@ -147,21 +149,21 @@ test("importBullmq() sends large jobs in several requests", async (t) => {
   const job = { name: "page", data: "x".repeat(80_000), opts: { attempts: 2 ** 53 - 1 } };
   await queue.addBulk(Array.from({ length: 500 }, () => job));
   await queue.close();
-  const { http: server } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
   const url = `redis://127.0.0.1:${port}`;
-  const summary = await summaryOf((tally) => importBullmq(url, { server }, tally));
+  const summary = await runAndSummarize((tally) => importBullmq(url, { server }, tally));
   assert.match(summary, /maxAttempts 1000000: 500 jobs had .*\n500 items written\n$/);
 });
 
 test("importBullmq() reports what it drops or replaces, and a job whose id is taken", async (t) => {
   const port = await startRedisServer(t);
   if (port === undefined) return;
-  const { http: server } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
   const run = async (prefix: string, fill: (queue: Queue) => Promise<unknown>) => {
     const queue = new Queue("q", { prefix, connection: { host: "127.0.0.1", port } });
     await fill(queue).finally(() => queue.close());
     const url = `redis://127.0.0.1:${port}`;
-    return summaryOf((tally) => importBullmq(url, { server, prefix }, tally));
+    return runAndSummarize((tally) => importBullmq(url, { server, prefix }, tally));
   };
   const first = await run("a", async (queue) => {
     await queue.add("clean", {}, { deduplication: { id: "one" } });
@@ -197,9 +199,9 @@ test("importBullmq() keeps a changed next run, and the results of children", asy
   t.after(() => link.close());
   await link.ask(["HSET", "bull:q:sum:processed", "bull:c:1", '{"total":42}']);
   await link.ask(["HSET", "bull:q:large:processed", "bull:c:2", "1".repeat(70_000)]);
-  const { http: server } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
   const ask = (path: string) => new TransferHttpClient({ server }).text(`/api/v1/${path}`);
-  const summary = await summaryOf((tally) => importBullmq(url, { server }, tally));
+  const summary = await runAndSummarize((tally) => importBullmq(url, { server }, tally));
   assert.match(summary, /3 jobs of q: the next run .*\n1 job of q: the results of the children/);
   assert.match(summary, /\n4 items written, 1 refused\nJob large of q: the results of its/);
   const { meta } = JSON.parse(await ask("topics/q/events/sum"));

@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { freePort, requireServer } from "../../../test/support/real-server.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { until } from "../../../test/support/until.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { importInflux } from "./import-influx.ts";
 
 test("importInflux() copies everything from an influxd with max-row-limit", async (t) => {
@@ -46,8 +46,8 @@ test("importInflux() copies everything from an influxd with max-row-limit", asyn
   const lines = [1, 2, 3, 4, 5].flatMap((n) => [`m${n} v=1 1`, `wide,h=${n} f${n}=1i ${n}`]);
   await post("/write?db=d", lines.join("\n"));
   assert.match(await post("/query?db=d&q=SHOW+MEASUREMENTS"), /"partial":true/);
-  const { http: server } = await wholeServer(t);
-  const summary = await summaryOf((tally) => importInflux(source, { server }, tally));
+  const { http: server } = await startInProcessServer(t);
+  const summary = await runAndSummarize((tally) => importInflux(source, { server }, tally));
   assert.equal(summary, "10 items written\n");
   assert.match(await (await fetch(`${server}/query?db=d&q=SHOW+FIELD+KEYS`)).text(), /"f5","int/);
 });

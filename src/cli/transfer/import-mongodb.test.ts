@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { gzipSync } from "node:zlib";
 import { BSON, Long } from "mongodb";
 import { MongoDatabase } from "../../../test/support/mongo-database.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { must } from "../../base/assert.ts";
 import { printExtendedValue } from "../../bson/extended-json.ts";
 import { exportMongodb } from "./export-mongodb.ts";
@@ -192,7 +192,7 @@ test("importMongodb() keeps the bytes of definitions, also through a dump", asyn
   };
   const folder = dumpOf(t, {});
   const own = { server: database.server.url("/"), mongo: database.address, namespace: "exact" };
-  await summaryOf((tally) => exportMongodb(folder, own, tally));
+  await runAndSummarize((tally) => exportMongodb(folder, own, tally));
   for (const [namespace, from] of Object.entries({ live2: source, dump2: folder })) {
     await run(from, { db: "exact", namespace });
     assert.equal(await definitionsOf(namespace), await definitionsOf("exact"));

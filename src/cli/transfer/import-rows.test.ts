@@ -3,15 +3,15 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { httpDocuments } from "../../../test/support/http-documents.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { serveHttpDocuments } from "../../../test/support/http-documents.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { importRows } from "./import-rows.ts";
 import type { RowImportFlags } from "./import-rows.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 test("importRows() reads CSV and NDJSON, and reports invalid flags", async (t) => {
-  const { ask, fetchPath, close } = await httpDocuments();
+  const { ask, fetchPath, close } = await serveHttpDocuments();
   const server = new URL((await fetchPath("buckets")).url).origin;
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-import-"));
   t.after(() => rmSync(folder, { recursive: true }));
@@ -59,12 +59,12 @@ test("importRows() reads CSV and NDJSON, and reports invalid flags", async (t) =
 });
 
 test("importRows() creates a namespace that is missing", async (t) => {
-  const { http: server } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-import-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const source = { file: join(folder, "a.csv"), given: { server, bucket: "a", namespace: "new" } };
   writeFileSync(source.file, "id,n\n1,2\n");
-  const run = () => summaryOf((tally) => importRows("csv", source, tally));
+  const run = () => runAndSummarize((tally) => importRows("csv", source, tally));
   assert.match(await run(), /\n1 item written\n$/);
   assert.match(await run(), /\n0 items written, 1 skipped \(already there\)\n$/);
 });

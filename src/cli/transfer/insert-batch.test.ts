@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BSON, MongoServerError } from "mongodb";
 import type { Db, Document } from "mongodb";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { prepareInsertBatch } from "./insert-batch.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 
@@ -17,7 +17,7 @@ test("prepareInsertBatch() copies valid documents without permission to bypass a
   const batch = [1, 2, "x"].map((_id) => Buffer.from(BSON.serialize({ _id })));
   const { send } = prepareInsertBatch(about as MongoCollection, batch);
   const db: Pick<Db, "command"> = { command };
-  const summary = await summaryOf(async (tally) => {
+  const summary = await runAndSummarize(async (tally) => {
     assert.deepEqual(await send(db as Db, tally), [batch[0]]);
   });
   assert.match(summary, /^1 item written, 1 refused\nDocument "x" of d.c: Document failed valid/);

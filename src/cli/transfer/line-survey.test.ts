@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { LineProtocolImporter } from "./line-file.ts";
 import { runInfluxQuery } from "./series-schema.ts";
 import { TransferHttpClient } from "./server-link.ts";
@@ -26,12 +26,12 @@ const cases = [
 ] as const;
 
 test("an import of line protocol counts what changes, and a dry run predicts it", async (t) => {
-  const link = new TransferHttpClient({ server: (await wholeServer(t)).http });
+  const link = new TransferHttpClient({ server: (await startInProcessServer(t)).http });
   const write = (text: string, database: string, isDryRun: boolean): Promise<string> => {
     const parts = async function* () {
       yield Buffer.from(text.replace("DB", database));
     };
-    return summaryOf((tally) =>
+    return runAndSummarize((tally) =>
       new LineProtocolImporter(link, { database, isDryRun }, tally).write(parts),
     );
   };

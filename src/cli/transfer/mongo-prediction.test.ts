@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { copyCollection } from "./copy-collection.ts";
@@ -16,7 +16,7 @@ test("dryRunTarget() checks the source's unique indexes without a server", async
   const indexes = [parseExtendedDocument('{"key":{"u":1},"name":"u","unique":true}')];
   const definition = { type: "collection", options: new Map(), indexes };
   const collection = { ...definition, database: "d", name: "c", documents };
-  const summary = await summaryOf(async (tally) => {
+  const summary = await runAndSummarize(async (tally) => {
     const parts = { db: client.db("d"), stored: undefined, tally };
     await copyCollection(collection, await dryRunTarget(parts, collection), tally);
   });

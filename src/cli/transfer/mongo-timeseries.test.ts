@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument, printExtendedJson } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { toOrdinaryCollection, measurementsOf } from "./mongo-timeseries.ts";
@@ -14,7 +14,7 @@ test("measurementsOf() gives the same _ids in whatever order it reads", async ()
       for (const text of texts) yield { document: encodeDocument(parseExtendedDocument(text)) };
     }
     const found: string[] = [];
-    await summaryOf(async (tally) => {
+    await runAndSummarize(async (tally) => {
       const all = measurementsOf({ ...definition, database: "d", name: "c", documents }, tally);
       for await (const { document } of all) found.push(printExtendedJson(document));
     });

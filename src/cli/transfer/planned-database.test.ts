@@ -3,8 +3,8 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { freePort } from "../../../test/support/real-server.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { importInflux } from "./import-influx.ts";
 import { LineProtocolImporter } from "./line-file.ts";
 import { runInfluxQuery, queryRows } from "./series-schema.ts";
@@ -44,7 +44,7 @@ test("a file changes no policy or query of an existing database, and reports the
     yield Buffer.from(lines.join("\n"));
   }
   for (const isDryRun of [true, false]) {
-    const run = await summaryOf((tally) =>
+    const run = await runAndSummarize((tally) =>
       new LineProtocolImporter(link, { isDryRun }, tally).write(parts),
     );
     assert.match(run, /3 refused\nRetention policy autogen .*\nDefault .* p of d: .*\nLine 5: /);
@@ -53,8 +53,8 @@ test("a file changes no policy or query of an existing database, and reports the
 });
 
 test("a live import predicts and reports all that it leaves out, and keeps -0", async (t) => {
-  const { http: source } = await wholeServer(t);
-  const { http: server } = await wholeServer(t);
+  const { http: source } = await startInProcessServer(t);
+  const { http: server } = await startInProcessServer(t);
   const from = new TransferHttpClient({ server: source });
   const to = await filled(server);
   const before = await queryRows(to, policies);
@@ -71,7 +71,7 @@ test("a live import predicts and reports all that it leaves out, and keeps -0", 
   await write("autogen", `m v="text" ${now}`);
   await runInfluxQuery(from, `CREATE SUBSCRIPTION s ON d.p DESTINATIONS ALL '${server}'`);
   const run = (given: { dryRun: boolean; server?: string }) => {
-    return summaryOf((tally) => importInflux(source, { server, db: "d", ...given }, tally));
+    return runAndSummarize((tally) => importInflux(source, { server, db: "d", ...given }, tally));
   };
   const predicted = await run({ dryRun: true });
   const places = predicted.split("\n").map((line) => line.split(":")[0]);

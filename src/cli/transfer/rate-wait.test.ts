@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { openCronosRespClient } from "./redis-links.ts";
 import { runInfluxQuery } from "./series-schema.ts";
 import { TransferHttpClient } from "./server-link.ts";
@@ -12,7 +12,7 @@ function limit(link: TransferHttpClient, whose: string, limits: object): Promise
 }
 
 test("transfers wait for rate limits over both protocols, and keep their order", async (t) => {
-  const { http: server, resp: address } = await wholeServer(t);
+  const { http: server, resp: address } = await startInProcessServer(t);
   const link = new TransferHttpClient({ server });
   await runInfluxQuery(link, "CREATE DATABASE d");
   const resp = await openCronosRespClient({ server, resp: address }, { createsNamespace: false });
@@ -29,7 +29,7 @@ test("transfers wait for rate limits over both protocols, and keep their order",
 });
 
 test("an exceeded quota ends a transfer, and is not a usage error", async (t) => {
-  const { http: server } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
   const link = new TransferHttpClient({ server });
   await limit(link, "namespaces/global", { pendingEvents: 1 });
   const publish = (id: string): Promise<string> => {

@@ -8,10 +8,10 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { freePort } from "../../../test/support/real-server.ts";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
-import { interruptedAndResumed, summaryOf } from "../../../test/support/transfer-runs.ts";
+import { interruptAndResume, runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { until } from "../../../test/support/until.ts";
 import { flatParts } from "../../../test/support/value-parts.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { exportBullmq } from "./export-bullmq.ts";
 import { exportRedis } from "./export-redis.ts";
 import { importBullmq } from "./import-bullmq.ts";
@@ -85,7 +85,7 @@ test("keys and queues move to and from all primaries of a Redis Cluster", async 
     links.push(node.link);
     url = `redis://127.0.0.1:${node.port}`;
   }
-  const { http: server, resp } = await wholeServer(t);
+  const { http: server, resp } = await startInProcessServer(t);
   const own = await RespLink.open({ host: "127.0.0.1", port: Number(resp.split(":")[1]) });
   await own.run(
     Array.from({ length: 2400 }, (_, at) => {
@@ -95,11 +95,11 @@ test("keys and queues move to and from all primaries of a Redis Cluster", async 
   for (const link of links) {
     await until(async () => /cluster_state:ok/.test(String(await link.ask(["CLUSTER", "INFO"]))));
   }
-  const exported = await summaryOf((tally) => exportRedis(url, { resp }, tally));
+  const exported = await runAndSummarize((tally) => exportRedis(url, { resp }, tally));
   assert.equal(exported, "2400 items written\n");
   for (const link of links) assert.ok(Number(await link.ask(["DBSIZE"])) > 700);
   await own.ask(["FLUSHALL"]);
-  const [, resumed] = await interruptedAndResumed((tally) => importRedis(url, { resp }, tally), 3);
+  const [, resumed] = await interruptAndResume((tally) => importRedis(url, { resp }, tally), 3);
   assert.ok(resumed < 1700, String(resumed));
   assert.equal(await own.ask(["DBSIZE"]), 2400);
   own.close();
@@ -110,7 +110,10 @@ test("keys and queues move to and from all primaries of a Redis Cluster", async 
     const request = { headers: { "content-type": "application/json" }, body };
     await new TransferHttpClient({ server }).text(`/api/v1/topics/${topic}/events/batch`, request);
   }
-  assert.match(await summaryOf((tally) => exportBullmq(url, { server }, tally)), /^3 items wr/);
-  const imported = await summaryOf((tally) => importBullmq(url, { server }, tally));
+  assert.match(
+    await runAndSummarize((tally) => exportBullmq(url, { server }, tally)),
+    /^3 items wr/,
+  );
+  const imported = await runAndSummarize((tally) => importBullmq(url, { server }, tally));
   assert.match(imported, /^0 items written, 3 skipped/m);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { redisDatabaseNumber, openCronosRespClient, openRedis } from "./redis-links.ts";
 
 test("redisDatabaseNumber() prefers the flag to the URL", () => {
@@ -15,7 +15,7 @@ test("redisDatabaseNumber() prefers the flag to the URL", () => {
 });
 
 test("connections use the credentials from the URL or flags, and never print a password", async (t) => {
-  const { resp, http } = await wholeServer(t, { requirepass: "p@ss" });
+  const { resp, http } = await startInProcessServer(t, { requirepass: "p@ss" });
   const server = http.replace("//", "//default:p%40ss@");
   const links = [
     await openRedis(`redis://:p%40ss@${resp}`),

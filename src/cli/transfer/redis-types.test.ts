@@ -7,8 +7,8 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
 import { readAllTypes, writeAllTypes } from "../../../test/support/redis-types.ts";
-import { interruptedAndResumed, summaryOf } from "../../../test/support/transfer-runs.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { interruptAndResume, runAndSummarize } from "../../../test/support/transfer-runs.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { exportRedis } from "./export-redis.ts";
 import { importRedis } from "./import-redis.ts";
 import { openRedis } from "./redis-links.ts";
@@ -45,7 +45,7 @@ test("all types and databases move between Redis and CronosDB, live and as dumps
   if (port === undefined) return;
   const url = `redis://127.0.0.1:${port}`;
   const dump = join(folder, "dump.rdb");
-  const { resp } = await wholeServer(t, { "command-max-items": "1000" });
+  const { resp } = await startInProcessServer(t, { "command-max-items": "1000" });
   const redis = await linkTo(t, url);
   const own = await linkTo(t, `redis://${resp}`);
   await inBoth(redis, writeAllTypes);
@@ -53,12 +53,12 @@ test("all types and databases move between Redis and CronosDB, live and as dumps
   await redis.ask(["SAVE"]);
   for (const source of [url, dump]) {
     await own.ask(["FLUSHALL"]);
-    await interruptedAndResumed((tally) => importRedis(source, { resp }, tally), 3);
+    await interruptAndResume((tally) => importRedis(source, { resp }, tally), 3);
     assert.deepEqual(await inBoth(own, readAllTypes), expected, source);
   }
   await redis.run([["FLUSHALL"], ["RPUSH", "list", "old"]]);
   for (const target of [url, join(second, "dump.rdb")]) {
-    const summary = await summaryOf((tally) => exportRedis(target, { resp }, tally));
+    const summary = await runAndSummarize((tally) => exportRedis(target, { resp }, tally));
     assert.equal(summary, "18 items written\n");
   }
   const loaded = await startRedisServer(t, second, ["--sanitize-dump-payload", "yes"]);
@@ -71,7 +71,7 @@ test("all types and databases move between Redis and CronosDB, live and as dumps
     ["XTRIM", "stream", "MINID", 4],
   ]);
   const given = { resp, namespace: "other..db7" };
-  const summary = await summaryOf((tally) => importRedis(`${url}/3`, given, tally));
+  const summary = await runAndSummarize((tally) => importRedis(`${url}/3`, given, tally));
   assert.match(summary, /no longer has the entry: 2 pending ids\n.*--db 0\n9 items written\n$/);
   await own.run([
     ["NAMESPACE", "USE", "other"],
@@ -81,7 +81,7 @@ test("all types and databases move between Redis and CronosDB, live and as dumps
 });
 
 test("an import that meets a rate limit writes each element once, in order", async (t) => {
-  const { resp, http } = await wholeServer(t);
+  const { resp, http } = await startInProcessServer(t);
   const link = await linkTo(t, `redis://${resp}`);
   await writeAllTypes(link, 1_100);
   const expected = await readAllTypes(link);
@@ -90,7 +90,7 @@ test("an import that meets a rate limit writes each element once, in order", asy
   const body = JSON.stringify({ requestsPerSecond: 900 });
   await fetch(limits, { method: "PUT", headers: { "content-type": "application/json" }, body });
   const given = { resp, namespace: "slow" };
-  const summary = await summaryOf((tally) => importRedis(`redis://${resp}`, given, tally));
+  const summary = await runAndSummarize((tally) => importRedis(`redis://${resp}`, given, tally));
   assert.equal(summary, "9 items written\n");
   assert.match(await (await fetch(`${http}/api/v1/limits`)).text(), /"refused":[1-9]/);
   await link.ask(["NAMESPACE", "USE", "slow"]);
@@ -102,7 +102,7 @@ test("the summary mentions function libraries and a changed database number", as
   const port = await startRedisServer(t, folder);
   if (port === undefined) return;
   const url = `redis://127.0.0.1:${port}`;
-  const { resp } = await wholeServer(t);
+  const { resp } = await startInProcessServer(t);
   const library = "#!lua name=one\nredis.register_function('f', function() end)";
   const load = ["FUNCTION", "LOAD", library];
   await (await linkTo(t, url)).run([load, ["SAVE"]]);
@@ -112,7 +112,7 @@ test("the summary mentions function libraries and a changed database number", as
       [importRedis, 3, 0],
       [exportRedis, 0, 3],
     ] as const) {
-      const summary = await summaryOf((tally) => copy(place, { resp, db: "3" }, tally));
+      const summary = await runAndSummarize((tally) => copy(place, { resp, db: "3" }, tally));
       assert.match(summary, /Function libraries were not copied/);
       assert.match(summary, new RegExp(`Database ${from} goes into database ${to}; .*global..db3`));
     }

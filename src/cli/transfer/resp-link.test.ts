@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
-import { Authority } from "../../../test/support/certificates.ts";
+import { CertificateAuthority } from "../../../test/support/certificates.ts";
 import { RespError } from "../reply-reader.ts";
 import { RespLink } from "./resp-link.ts";
 
@@ -43,7 +43,7 @@ test("RespLink reads replies however they are split, and reports a lost connecti
 test("RespLink sends a host name as the TLS server name, and never an IP address", async (t) => {
   const names: string[] = [];
   const server = createTlsServer({
-    ...new Authority().issue(),
+    ...new CertificateAuthority().issue(),
     SNICallback(name, done) {
       names.push(name);
       done(null);

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { withEngine } from "../../../bench/support/metrics-engines.ts";
 import { requireServer } from "../../../test/support/real-server.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { importInflux } from "./import-influx.ts";
 import { runExport } from "./run-export.ts";
 import type { ExportFlags } from "./run-export.ts";
@@ -24,18 +24,20 @@ const questions = ["SELECT * FROM m", "SHOW FIELD KEYS FROM m", "SHOW RETENTION 
 
 test("runExport() copies into a real InfluxDB, and an import brings all of it back", async (t) => {
   if (requireServer(t, "influxd") === undefined) return;
-  const { http: server } = await wholeServer(t);
-  const { http: other } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
+  const { http: other } = await startInProcessServer(t);
   const source = new TransferHttpClient({ server });
   const target = new TransferHttpClient({ server: other });
   await runInfluxQuery(source, definitions);
   await source.text("/write", { query: { db: "d" }, body: lines });
   await withEngine("influxdb", async ({ url }) => {
-    const sent = await summaryOf((tally) => runExport(url, { server, format: "influx" }, tally));
+    const sent = await runAndSummarize((tally) =>
+      runExport(url, { server, format: "influx" }, tally),
+    );
     assert.equal(sent, "Continuous query q of d\n3 items written\n");
     const user = "CREATE USER ann WITH PASSWORD 'x'; GRANT ALL ON d TO ann";
     await runInfluxQuery(new TransferHttpClient({ server: url }), user);
-    await summaryOf((tally) => importInflux(url, { server: other, db: "d" }, tally));
+    await runAndSummarize((tally) => importInflux(url, { server: other, db: "d" }, tally));
   });
   for (const q of [...questions, "SHOW CONTINUOUS QUERIES"]) {
     const query = { db: "d", q };
@@ -46,7 +48,7 @@ test("runExport() copies into a real InfluxDB, and an import brings all of it ba
 });
 
 test("runExport() changes nothing, and keeps the file when the bucket is not there", async (t) => {
-  const { http: server } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
   const link = new TransferHttpClient({ server });
   await runInfluxQuery(link, "CREATE DATABASE d");
   const folder = await mkdtemp(join(tmpdir(), "cronosdb-export-"));
@@ -55,7 +57,7 @@ test("runExport() changes nothing, and keeps the file when the bucket is not the
   await writeFile(file, "good");
   const refused = async (given: Partial<ExportFlags>, message: RegExp): Promise<void> => {
     const all = { server, format: "csv", ...given } as const;
-    const exporting = summaryOf((tally) => runExport(file, all, tally));
+    const exporting = runAndSummarize((tally) => runExport(file, all, tally));
     await assert.rejects(exporting, { code: "INVALID_ARGUMENT", message });
   };
   for (const query of ["drop database d", "SHOW SERIES; DELETE FROM m", "SELECT * INTO n FROM m"]) {

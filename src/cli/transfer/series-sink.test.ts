@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import type { Checkpoint } from "./checkpoint.ts";
 import { importRows } from "./import-rows.ts";
 import type { RowImportFlags } from "./import-rows.ts";
@@ -19,7 +19,7 @@ async function importer(t: TestContext) {
     const source = { file: join(folder, "rows"), given: { server, series: "new.a b", ...given } };
     writeFileSync(source.file, text);
     const format = text.startsWith("{") ? "ndjson" : "csv";
-    return summaryOf((tally) => importRows(format, source, tally), checkpoint);
+    return runAndSummarize((tally) => importRows(format, source, tally), checkpoint);
   };
   const query = (q: string) => post(`/query?db=new&epoch=ns&q=${encodeURIComponent(q)}`, "");
   return { write, query, post };

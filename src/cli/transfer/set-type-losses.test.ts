@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
-import { summaryOf } from "../../../test/support/transfer-runs.ts";
+import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { exportPoints } from "./export-series.ts";
 import { TransferHttpClient } from "./server-link.ts";
 
@@ -31,7 +31,7 @@ test("exportPoints() counts the values that SET TYPE converts, changes or hides"
     await post(`/write?db=${database}`, lines.join("\n"));
     await ask(`ALTER MEASUREMENT m FIELD v SET TYPE ${type}`);
     await post(`/write?db=${database}`, `m v=${after} 9`);
-    const run = summaryOf((tally) => exportPoints({ link, database }, async () => {}, tally));
+    const run = runAndSummarize((tally) => exportPoints({ link, database }, async () => {}, tally));
     assert.match(await run, expected);
   }
 });

@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { TransferHttpClient } from "./server-link.ts";
 import { importTableCommand } from "./table-commands.ts";
 
 test("importTableCommand() names the quota of the default namespace in a dry run", async (t) => {
-  const { http: server } = await wholeServer(t);
+  const { http: server } = await startInProcessServer(t);
   const headers = { "content-type": "application/json" };
   const body = '{"storageBytes":900}';
   const request = { method: "PUT", headers, body } as const;

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { runTransfer } from "./run-transfer.ts";
 import { TransferHttpClient } from "./server-link.ts";
 import type { QuotaScope } from "./unchecked-limits.ts";
 
 test("a dry run names the quotas and series limits of its target", async (t) => {
-  const { http: server } = await wholeServer(t, { "max-values-per-tag": "7" });
+  const { http: server } = await startInProcessServer(t, { "max-values-per-tag": "7" });
   const link = new TransferHttpClient({ server });
   const headers = { "content-type": "application/json" };
   await link.text("/api/v1/command", { headers, body: '{"command":["NAMESPACE","CREATE","a"]}' });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isCode } from "../../../test/support/documents-database.ts";
-import { allOf, bson, encoded } from "../../../test/support/documents-fixture.ts";
+import { hasMongoCode } from "../../../test/support/documents-database.ts";
+import { drainCursor, bson, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { SimulatedNode } from "../../../test/support/simulated-node.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { BsonArray } from "../../bson/types.ts";
@@ -16,7 +16,7 @@ async function database() {
   const session = engine.openSession();
   const { documents } = engine;
   const insert = async (text: string) => {
-    await documents.insert(session.context, { bucket, documents: [encoded({ text })] });
+    await documents.insert(session.context, { bucket, documents: [encodeObject({ text })] });
     await session.settled();
   };
   await insert("x".repeat(100_000));
@@ -39,7 +39,7 @@ async function database() {
 test("a sort that exceeds the memory limit uses files, which are deleted with its cursor", async () => {
   const { engine, sorted, files } = await database();
   const wanted = Array.from({ length: 120 }, (_, at) => ({ at: 119 - at }));
-  assert.deepEqual(await allOf(await sorted(120)), wanted);
+  assert.deepEqual(await drainCursor(await sorted(120)), wanted);
   assert.deepEqual(await files(), []);
   const closed = await sorted(40);
   const left = await sorted(40);
@@ -67,9 +67,9 @@ test("a damaged or unwritable file fails the query", async () => {
   const cursor = await sorted(20);
   await cursor.next(1, MB);
   node.disk.flipBit(`data/${(await files())[0]}`, 50_000, 3);
-  await assert.rejects(allOf(cursor), (error) => isCronosError(error, "CORRUPTION"));
+  await assert.rejects(drainCursor(cursor), (error) => isCronosError(error, "CORRUPTION"));
   node.disk.failNext("write", "EIO");
-  await assert.rejects(allOf(await sorted(20)), /EIO/);
+  await assert.rejects(drainCursor(await sorted(20)), /EIO/);
   assert.deepEqual(await files(), []);
   await engine.close();
 });
@@ -81,8 +81,8 @@ test("a sort leaves disk space for writes, and continues in memory while it can"
   await cursor.next(1, MB);
   assert.ok((await node.disk.freeBytes("data")) >= (await node.disk.totalBytes("data")) / 2);
   await insert("still accepted");
-  assert.equal((await allOf(cursor)).length, 49);
-  await assert.rejects(allOf(await sorted(150)), (error) => {
+  assert.equal((await drainCursor(cursor)).length, 49);
+  await assert.rejects(drainCursor(await sorted(150)), (error) => {
     return isCronosError(error, "DISK_FULL") && /needs more temporary space/.test(error.message);
   });
   assert.deepEqual(await files(), []);
@@ -91,9 +91,9 @@ test("a sort leaves disk space for writes, and continues in memory while it can"
 
 test("allowDiskUse: false fails with MongoDB's error", async () => {
   const { engine, sorted, files } = await database();
-  assert.equal((await allOf(await sorted(20, false))).length, 20);
-  await assert.rejects(allOf(await sorted(150, false)), (error) => {
-    return isCode(292)(error) && /did not opt in to external sorting/.test(String(error));
+  assert.equal((await drainCursor(await sorted(20, false))).length, 20);
+  await assert.rejects(drainCursor(await sorted(150, false)), (error) => {
+    return hasMongoCode(292)(error) && /did not opt in to external sorting/.test(String(error));
   });
   assert.deepEqual(await files(), []);
   await engine.close();

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
 
 test("aggregate() reads other collections in the same state", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
@@ -17,7 +21,7 @@ test("aggregate() reads other collections in the same state", async () => {
 
 test("aggregate() returns statistics of collections and indexes", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
-  await assert.rejects(aggregate({ $collStats: { count: {} } }), isCode(26));
+  await assert.rejects(aggregate({ $collStats: { count: {} } }), hasMongoCode(26));
   await insert({ _id: 1 }, { _id: 2 });
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   assert.deepEqual(await aggregate({ $collStats: { count: {} } }), [{ ns: "global.b", count: 2 }]);
@@ -29,7 +33,7 @@ test("aggregate() returns statistics of collections and indexes", async () => {
 test("aggregate() returns all documents if an index is dropped before it begins", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
-  await insert(...numbered(200, () => ({ a: 1 })));
+  await insert(...numberedDocuments(200, () => ({ a: 1 })));
   await session.settled();
   void insert({ _id: 200, a: 1 });
   const reading = aggregate({ $match: { a: 1 } });
@@ -45,7 +49,7 @@ test("an inner pipeline searches by the indexes of its own collection", async (t
   const keys = [{ loc: "2dsphere" }, { name: "text" }].map((key) => ({ key: documentOf(key) }));
   await documents.createIndexes(session.context, "shops", keys);
   const shops = ["coffee", "bread"].map((name, _id) => {
-    return encoded({ _id, hours: { open: 9 - _id, close: 17 }, name, loc: at(13 + _id) });
+    return encodeObject({ _id, hours: { open: 9 - _id, close: 17 }, name, loc: at(13 + _id) });
   });
   await documents.insert(session.context, { bucket: "shops", documents: shops });
   await insert({ _id: 1, home: at(13) }, { _id: 2, home: at(14) });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, isCode } from "../../../test/support/documents-database.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import { documentsDatabase, hasMongoCode } from "../../../test/support/documents-database.ts";
 import { ObjectId } from "../../bson/types.ts";
 
 test("buckets belong to the session's namespace, which the first write creates", async () => {
@@ -12,10 +12,10 @@ test("buckets belong to the session's namespace, which the first write creates",
   assert.equal(await documents.count(other.context, { bucket: "b" }), 0);
   assert.deepEqual((await documents.delete(other.context, { bucket: "b", ...all })).deletedIds, []);
   assert.deepEqual(documents.listNamespaces(session.context), ["global"]);
-  await documents.insert(other.context, { bucket: "b", documents: [encoded({ _id: 2 })] });
+  await documents.insert(other.context, { bucket: "b", documents: [encodeObject({ _id: 2 })] });
   assert.deepEqual(documents.listNamespaces(session.context), ["global", "shop"]);
   assert.equal(await documents.count(other.context, { bucket: "b" }), 1);
-  assert.throws(() => documents.listIndexes(other.context, "none"), isCode(26));
+  assert.throws(() => documents.listIndexes(other.context, "none"), hasMongoCode(26));
   await engine.close();
 });
 

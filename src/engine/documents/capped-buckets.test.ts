@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { documentsDatabase } from "../../../test/support/documents-database.ts";
-import { allOf, documentOf } from "../../../test/support/documents-fixture.ts";
+import { drainCursor, documentOf } from "../../../test/support/documents-fixture.ts";
 import type { FindRequest } from "./documents-api.ts";
 
 const idsOf = (rows: readonly unknown[]) => rows.map((row) => (row as { _id: unknown })._id);
@@ -14,7 +14,7 @@ async function fixture(t: TestContext, limits: object = { size: 1e6, max: 3 }) {
   t.after(() => engine.close());
   documents.createBucket(session.context, "b", { others: documentOf({ capped: true, ...limits }) });
   const ids = async (request: Omit<FindRequest, "bucket"> = {}) => {
-    return idsOf(await allOf(cursor(request))).join("");
+    return idsOf(await drainCursor(cursor(request))).join("");
   };
   return { ...database, ids };
 }

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { isCronosError } from "../../base/errors.ts";
 import { readDocument } from "../../bson/read.ts";
-import { documentOf, plain } from "../../../test/support/documents-fixture.ts";
+import { documentOf, toPlain } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase } from "../../../test/support/documents-database.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import type { Session } from "../sessions/session.ts";
@@ -34,11 +34,11 @@ async function apply(feed: ChangeFeed, copy: Map<unknown, unknown>): Promise<voi
     const changes = await feed.next(3, 0);
     if (changes.length === 0) return;
     for (const { kind, id, document, before } of changes) {
-      const known = before && plain(readDocument(before));
+      const known = before && toPlain(readDocument(before));
       if (kind === "insert") assert.equal(copy.has(id), false);
       else assert.deepEqual(known, copy.get(id));
       if (document === undefined) copy.delete(id);
-      else copy.set(id, plain(readDocument(document)));
+      else copy.set(id, toPlain(readDocument(document)));
     }
   }
 }

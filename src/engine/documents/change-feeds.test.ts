@@ -2,8 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
-import { quiet } from "../../../test/support/engine-fixture.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
+import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { readField } from "../../bson/read.ts";
 import { CHANGE_RETENTION_MS } from "../../models/documents/change-log.ts";
 import { receiptSessionKey } from "../../models/documents/receipts.ts";
@@ -110,8 +114,8 @@ test("a feed that waits ends with the database, or when it is closed", async () 
 test("foreign and expired tokens are rejected", async () => {
   const { engine, documents, session } = await documentsDatabase();
   const watch = (after: string) => () => documents.watch(session.context, { bucket: "b", after });
-  assert.throws(watch("x"), isCode(260));
-  assert.throws(watch("00000000000000"), isCode(286));
+  assert.throws(watch("x"), hasMongoCode(260));
+  assert.throws(watch("00000000000000"), hasMongoCode(286));
   await engine.close();
 });
 
@@ -186,12 +190,12 @@ test("a document with an _id of 8 MB can be written once while it is watched", a
 
 test("an index that is built in the background is reported when it is ready", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
-  await insert(...numbered(501));
+  await insert(...numberedDocuments(501));
   const feed = documents.watch(session.context, { bucket: "b", showsDefinitions: true });
   const indexes = [{ key: documentOf({ a: 1 }), isUnique: true }, { key: documentOf({ b: 1 }) }];
   await assert.rejects(
     async () => documents.createIndexes(session.context, "b", indexes),
-    isCode(11_000),
+    hasMongoCode(11_000),
   );
   const changes = await feed.next(10, 60_000);
   const told = changes.map(({ kind, is }) => [kind, is?.index?.name]);
@@ -229,7 +233,7 @@ test("watch() from a time fails only if a change of its bucket has left memory",
   for (let id = 0; id < 12; id++) await insert({ _id: id, text: `${id}`.repeat(RING_BYTES / 16) });
   await clock.advance(1);
   for (const _id of ["a", "b", "c"]) await insert({ _id, text: _id.repeat(RING_BYTES / 4) });
-  assert.throws(() => documents.watch(session.context, { bucket: "b", from }), isCode(286));
+  assert.throws(() => documents.watch(session.context, { bucket: "b", from }), hasMongoCode(286));
   documents.watch(session.context, { bucket: "other", from }).close();
   const changes = await take(documents.watch(session.context, { bucket: "b", from: from + 2 }), 3);
   const texts = changes.map(({ document }) => document && readField(document, "text"));
@@ -246,14 +250,14 @@ test("a feed that was not read for a day fails, and one that waits loses nothing
     .next(1, 3 * CHANGE_RETENTION_MS);
   for (let hours = 0; hours < 26; hours++) {
     await clock.advance(60 * 60 * 1000);
-    await quiet();
+    await waitForIdle();
   }
   await insert({ _id: 1 });
   assert.deepEqual(
     (await waiting).map(({ id }) => id),
     [1],
   );
-  await assert.rejects(idle.next(1, 0), isCode(286));
+  await assert.rejects(idle.next(1, 0), hasMongoCode(286));
   await engine.close();
 });
 
@@ -261,7 +265,7 @@ test("a token ahead of the newest change is refused", async () => {
   const { engine, documents, session } = await documentsDatabase();
   documents.watch(session.context, { bucket: "b" }).close();
   const ahead = { bucket: "b", after: "00000000010000" };
-  assert.throws(() => documents.watch(session.context, ahead), isCode(286));
+  assert.throws(() => documents.watch(session.context, ahead), hasMongoCode(286));
   await engine.close();
 });
 

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { documentsDatabase, isCode } from "../../../test/support/documents-database.ts";
-import { encoded } from "../../../test/support/documents-fixture.ts";
-import { quiet } from "../../../test/support/engine-fixture.ts";
+import { documentsDatabase, hasMongoCode } from "../../../test/support/documents-database.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
+import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import { CHANGE_RETENTION_MS } from "../../models/documents/change-log.ts";
 import { RING_BYTES } from "../../models/documents/recent-changes.ts";
@@ -66,7 +66,7 @@ async function run(given: readonly Step[]): Promise<void> {
     } catch (error) {
       const isNarrow = tokens.every((each) => each.step.width === "bucket") && width === "bucket";
       const isSafe = start.from !== undefined && start.from >= safeFrom;
-      if (!isCode(286)(error) || (isSafe && isNarrow && !wasRefused)) throw error;
+      if (!hasMongoCode(286)(error) || (isSafe && isNarrow && !wasRefused)) throw error;
       wasRefused = true;
     }
   };
@@ -76,14 +76,14 @@ async function run(given: readonly Step[]): Promise<void> {
     if (kind === "write" || kind === "large") {
       const id = written.length;
       session.enterNamespace(namespace);
-      const document = encoded({ _id: id, text: kind === "large" ? large : "" });
+      const document = encodeObject({ _id: id, text: kind === "large" ? large : "" });
       await documents.insert(session.context, { bucket, documents: [document] });
       await session.settled();
       written.push({ ...step, id, time: clock.now() });
     }
     if (kind === "day") clock.step(CHANGE_RETENTION_MS + 1);
     if (kind === "day" || kind === "tick") await clock.advance(kind === "day" ? 62_000 : 1);
-    await quiet();
+    await waitForIdle();
     if (kind === "day" || kind === "large") safeFrom = clock.now() + 1;
     if (kind === "open") await check(step, {}, written.length);
     if (kind === "time") await check(step, { from: written.at(-1 - back)?.time ?? 0 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { documentsDatabase } from "../../../test/support/documents-database.ts";
-import { allOf, documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import { drainCursor, documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
@@ -48,7 +48,7 @@ test("a transaction conflicts if its results have changed, not for other documen
         indexes.map((key) => ({ key: documentOf(key) })),
       );
       await insert(...rows.map((row, _id) => ({ _id, ...row })));
-      await documents.insert(session.context, { bucket: "own", documents: [encoded({})] });
+      await documents.insert(session.context, { bucket: "own", documents: [encodeObject({})] });
       const resultsIn = async (reader: Session): Promise<unknown[]> => {
         const results = [];
         for (const { kind, filter, sort } of asked) {
@@ -57,7 +57,7 @@ test("a transaction conflicts if its results have changed, not for other documen
           if (kind === "count") results.push(await documents.count(reader.context, request));
           else if (kind === "distinct") {
             results.push((await documents.distinct(reader.context, request)).toSorted());
-          } else results.push(await allOf(await documents.find(reader.context, found)));
+          } else results.push(await drainCursor(await documents.find(reader.context, found)));
         }
         return results;
       };
@@ -73,10 +73,13 @@ test("a transaction conflicts if its results have changed, not for other documen
           update,
           isUpsert: row !== null,
         });
-        versions.push(...(document ? [document] : []), ...(row ? [encoded({ _id, ...row })] : []));
+        versions.push(
+          ...(document ? [document] : []),
+          ...(row ? [encodeObject({ _id, ...row })] : []),
+        );
       }
       const now = await resultsIn(session);
-      await documents.insert(inside.context, { bucket: "own", documents: [encoded({})] });
+      await documents.insert(inside.context, { bucket: "own", documents: [encodeObject({})] });
       const committed = inside.commit(inside.transaction ?? assert.fail());
       const error = await committed.then(
         () => undefined,

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allOf, documentOf } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
+import { drainCursor, documentOf } from "../../../test/support/documents-fixture.ts";
+import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
 import { DirectCursor } from "./direct-cursor.ts";
 
 test("all batches of a direct plan read one snapshot, despite writes in between", async () => {
   const { engine, documents, session, insert, cursor, remove } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
-  await insert(...numbered(700, (id) => ({ a: id })));
+  await insert(...numberedDocuments(700, (id) => ({ a: id })));
   await session.settled();
   const idsOf = (found: readonly unknown[]): unknown[] => found.map((each) => Object(each)._id);
   for (const sort of [{ a: 1 }, { a: -1 }]) {
@@ -16,10 +16,10 @@ test("all batches of a direct plan read one snapshot, despite writes in between"
     assert.equal(first.length, 10);
     await remove({ a: { $gte: 650 } });
     await session.settled();
-    const rest = idsOf(await allOf(reading, 1_000));
+    const rest = idsOf(await drainCursor(reading, 1_000));
     const expected = Array.from({ length: 590 }, (_, at) => (sort.a === 1 ? 110 + at : 689 - at));
     assert.deepEqual(rest, expected);
-    await insert(...numbered(700, (id) => ({ a: id })).slice(650));
+    await insert(...numberedDocuments(700, (id) => ({ a: id })).slice(650));
     await session.settled();
   }
   await engine.close();
@@ -28,7 +28,7 @@ test("all batches of a direct plan read one snapshot, despite writes in between"
 test("a batch of a direct plan respects its byte limit, its count and the query's limit", async () => {
   const { engine, documents, session, insert, cursor } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
-  await insert(...numbered(10, () => ({ a: 1, text: "x".repeat(1_000) })));
+  await insert(...numberedDocuments(10, () => ({ a: 1, text: "x".repeat(1_000) })));
   await session.settled();
   const reading = cursor({ filter: documentOf({ a: 1 }), limit: 7 });
   assert.equal((await reading.next(2, 1_000_000)).length, 2);
@@ -45,7 +45,7 @@ test("a batch of a direct plan respects its byte limit, its count and the query'
 
 test("an evicted direct cursor does not appear exhausted", async () => {
   const { engine, session, insert, cursor } = await documentsDatabase();
-  await insert(...numbered(10));
+  await insert(...numberedDocuments(10));
   await session.settled();
   const reading = cursor({ filter: documentOf({ _id: { $gte: 1 } }) });
   assert.ok(reading instanceof DirectCursor);

@@ -1,13 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { StepCursor } from "./document-cursor.ts";
 
 test("a document that does not fit into a batch begins the next batch", async () => {
   const { engine, session, insert, cursor: cursorOf } = await documentsDatabase();
-  await insert(...numbered(5, () => ({ text: "x".repeat(100) })));
+  await insert(...numberedDocuments(5, () => ({ text: "x".repeat(100) })));
   await session.settled();
   const cursor = cursorOf({ sort: documentOf({ text: 1 }), limit: 4 });
   const sizes: number[] = [];
@@ -18,14 +22,14 @@ test("a document that does not fit into a batch begins the next batch", async ()
 
 test("reading an evicted cursor throws the reason", async () => {
   const { engine, session, insert, cursor: cursorOf } = await documentsDatabase();
-  await insert(...numbered(10));
+  await insert(...numberedDocuments(10));
   await session.settled();
   const cursor = cursorOf({ sort: documentOf({ a: 1 }) });
   assert.ok(cursor instanceof StepCursor);
   await cursor.next(5, 1_000);
   cursor.endWith(mqlError("CursorKilled", "Cursor was ended for other queries"));
   assert.equal(cursor.isExhausted, false);
-  assert.throws(() => void cursor.next(5, 1_000), isCode(237));
+  assert.throws(() => void cursor.next(5, 1_000), hasMongoCode(237));
   assert.equal((await engine.stats()).snapshotAgeMsMax, 0);
   await engine.close();
 });

@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
-import { allOf, documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
+import { drainCursor, documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { until } from "../../../test/support/until.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { Session } from "../sessions/session.ts";
@@ -16,7 +20,7 @@ async function fixture(t: TestContext, count = 3, clock?: SimulatedClock) {
   await documents.createIndexes(session.context, "b", [
     { key: documentOf({ key: 1 }), isUnique: true },
   ]);
-  await insert(...numbered(count, (id) => ({ key: id, n: 0 })));
+  await insert(...numberedDocuments(count, (id) => ({ key: id, n: 0 })));
   await session.settled();
   return {
     ...database,
@@ -33,10 +37,10 @@ async function fixture(t: TestContext, count = 3, clock?: SimulatedClock) {
       return documents.update(writer.context, { bucket: "b", ...request, isMulti: false, ...more });
     },
     put(writer: Session, ...rows: readonly Plain[]) {
-      return documents.insert(writer.context, { bucket: "b", documents: rows.map(encoded) });
+      return documents.insert(writer.context, { bucket: "b", documents: rows.map(encodeObject) });
     },
     async counters() {
-      const all = await allOf(await documents.find(session.context, { bucket: "b" }));
+      const all = await drainCursor(await documents.find(session.context, { bucket: "b" }));
       return all.map((each) => (each as Plain)["n"]);
     },
   };
@@ -115,7 +119,10 @@ test("maxTimeMs ends the wait, and a writer that cannot wait fails the holder", 
   const { session, begin, add, counters } = await fixture(t, 3, clock);
   const holder = await begin();
   await add(holder.own, { _id: 0 });
-  const late = assert.rejects(async () => add(session, { _id: 0 }, { maxTimeMs: 50 }), isCode(50));
+  const late = assert.rejects(
+    async () => add(session, { _id: 0 }, { maxTimeMs: 50 }),
+    hasMongoCode(50),
+  );
   await clock.advance(50);
   await late;
   session.atomically(() => add(session, { _id: 0 }));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allOf, documentOf } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
+import { drainCursor, documentOf } from "../../../test/support/documents-fixture.ts";
+import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { noMetrics } from "../common/metrics.ts";
 import { DocumentUsage, CURSOR_EVICTION_IDLE_MS } from "./document-use.ts";
@@ -38,7 +38,7 @@ test("metrics count documents by operation", async () => {
     undefined,
     { ...noMetrics, count },
   );
-  await insert(...numbered(10, (at) => ({ a: at })));
+  await insert(...numberedDocuments(10, (at) => ({ a: at })));
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await update({ a: { $lt: 4 } }, { $set: { x: 1 } });
   await remove({ a: 9 });
@@ -79,8 +79,9 @@ test("the stages of a database hold more than MongoDB's 100 MB, up to their shar
       stage,
       { $count: "n" },
     ].map((each) => documentOf(each));
-    return (await allOf(await documents.aggregate(session.context, { bucket: "b", pipeline })))
-      .length;
+    return (
+      await drainCursor(await documents.aggregate(session.context, { bucket: "b", pipeline }))
+    ).length;
   };
   const group = { $group: { _id: "$at", text: { $first: "$text" } } };
   for (const stage of [{ $sort: { at: -1 } }, group]) {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BsonDate } from "../../bson/types.ts";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
-import { quiet } from "../../../test/support/engine-fixture.ts";
+import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
+import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 
 const index = { key: documentOf({ at: 1 }), expireAfterSeconds: 10 };
@@ -16,7 +16,7 @@ async function fixture(key = index.key) {
   const ids = async () => (await find()).map((each) => (each as { _id: number })._id);
   const advance = async (ms: number): Promise<void> => {
     await clock.advance(ms);
-    await quiet();
+    await waitForIdle();
   };
   return { ...database, now: clock.now(), ids, advance };
 }
@@ -44,7 +44,7 @@ test("a TTL index deletes documents when they expire", async () => {
 test("extending the TTL during a deletion keeps the remaining documents", async () => {
   const database = await fixture();
   const { engine, documents, session, now, insert, log, advance, ids } = database;
-  await insert(...numbered(1_000, () => ({ at: new BsonDate(now) })));
+  await insert(...numberedDocuments(1_000, () => ({ at: new BsonDate(now) })));
   await session.settled();
   log.hold();
   await advance(12_000);

@@ -1,14 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
 import { expectSync } from "./soon.ts";
 
 test("stats() and listNamespaces() describe the stored data", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   assert.deepEqual(documents.listNamespaces(session.context), []);
-  assert.throws(() => documents.stats(session.context, "b"), isCode(26));
-  await insert(...numbered(10, () => ({ a: "x" })));
+  assert.throws(() => documents.stats(session.context, "b"), hasMongoCode(26));
+  await insert(...numberedDocuments(10, () => ({ a: "x" })));
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   const other = engine.openSession();
   other.enterNamespace("a.b");
@@ -34,7 +38,10 @@ test("a hidden index is kept up to date, but not used", async () => {
   assert.equal(await keysExamined(), 1);
   documents.changeIndex(session.context, "b", { index: "a_1", isHidden: true });
   assert.equal(await keysExamined(), 0);
-  assert.ok(isCode(11_000)((await insert({ _id: 2, a: 1 })).failed[0]?.error));
-  assert.throws(() => documents.changeIndex(session.context, "b", { index: "b_1" }), isCode(27));
+  assert.ok(hasMongoCode(11_000)((await insert({ _id: 2, a: 1 })).failed[0]?.error));
+  assert.throws(
+    () => documents.changeIndex(session.context, "b", { index: "b_1" }),
+    hasMongoCode(27),
+  );
   await engine.close();
 });

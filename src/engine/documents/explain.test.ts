@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bson, documentOf, plain } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
+import { bson, documentOf, toPlain } from "../../../test/support/documents-fixture.ts";
+import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import type { Session } from "../sessions/session.ts";
 import type { Documents } from "./documents.ts";
@@ -15,7 +15,9 @@ function explainer(documents: Documents, session: Session) {
     const request = { bucket: "b", filter: documentOf({ ...filter }), isRun: true, ...more };
     const told = await documents.explain(session.context, request);
     const stages: string[] = [];
-    let stage = plain(told.winningPlan) as { stage: string; inputStage?: typeof stage } | undefined;
+    let stage = toPlain(told.winningPlan) as
+      | { stage: string; inputStage?: typeof stage }
+      | undefined;
     for (; stage !== undefined; stage = stage.inputStage) stages.push(stage.stage);
     const { keysExamined, documentsExamined, documentsReturned } = told;
     return `${stages.join(" ")} ${keysExamined} ${documentsExamined} ${documentsReturned}`;
@@ -24,7 +26,7 @@ function explainer(documents: Documents, session: Session) {
 
 test("explain() names the stages as MongoDB does, and counts what was read", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
-  await insert(...numbered(100, (id) => ({ a: id % 10, b: id })));
+  await insert(...numberedDocuments(100, (id) => ({ a: id % 10, b: id })));
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   const stagesOf = explainer(documents, session);
   assert.equal(await stagesOf({ _id: 5 }), "IDHACK 1 1 1");
@@ -49,7 +51,7 @@ test("explain() names the stages as MongoDB does, and counts what was read", asy
 
 test("a count reads only the index that has all of its conditions", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
-  await insert(...numbered(100, (id) => ({ a: id % 10, b: id, list: [id, id + 1] })));
+  await insert(...numberedDocuments(100, (id) => ({ a: id % 10, b: id, list: [id, id + 1] })));
   const keys = [{ a: 1 }, { a: 1, b: 1 }, { list: 1 }];
   await documents.createIndexes(
     session.context,
@@ -83,7 +85,7 @@ test("a count reads only the index that has all of its conditions", async () => 
 
 test("a pipeline reads only the index if it uses no field", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
-  await insert(...numbered(20, (id) => ({ a: id % 10, b: 1 })));
+  await insert(...numberedDocuments(20, (id) => ({ a: id % 10, b: 1 })));
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   const group = (n: object) => ({ $group: { _id: 1, n } });
   const cases = [

@@ -1,13 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { numbered } from "../../../test/support/documents-database.ts";
-import { allOf, documentOf } from "../../../test/support/documents-fixture.ts";
-import { plannedBucket } from "../../../test/support/planned-bucket.ts";
+import { numberedDocuments } from "../../../test/support/documents-database.ts";
+import { drainCursor, documentOf } from "../../../test/support/documents-fixture.ts";
+import { openPlannerFixture } from "../../../test/support/planned-bucket.ts";
 import { InMemoryCursor } from "./few-documents.ts";
 
 test("a selective equality is read at once, and the other conditions are checked", async (t) => {
-  const rows = numbered(20, (id) => ({ pair: Math.floor(id / 2), odd: id % 2, name: `n${id}` }));
-  const { cursor } = await plannedBucket(t, [{ odd: 1 }, { pair: -1 }], rows);
+  const rows = numberedDocuments(20, (id) => ({
+    pair: Math.floor(id / 2),
+    odd: id % 2,
+    name: `n${id}`,
+  }));
+  const { cursor } = await openPlannerFixture(t, [{ odd: 1 }, { pair: -1 }], rows);
   const projection = documentOf({ _id: 1 });
   const cases = [
     [{ odd: 1, pair: 3 }, {}, true, [7]],
@@ -22,7 +26,7 @@ test("a selective equality is read at once, and the other conditions are checked
     const found = cursor({ filter: documentOf(filter), projection, ...more });
     assert.equal(found instanceof InMemoryCursor, isListed, JSON.stringify(filter));
     assert.deepEqual(
-      await allOf(found, 1),
+      await drainCursor(found, 1),
       ids.map((_id) => ({ _id })),
     );
   }

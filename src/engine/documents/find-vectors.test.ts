@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { readField } from "../../bson/read.ts";
 import { RealClock } from "../../ports/real-clock.ts";
@@ -18,11 +18,17 @@ test("searchVectors() sees the uncommitted writes of its own transaction only", 
     const found = await documents.searchVectors(session.context, near);
     return found.map(({ document }) => readField(document, "n"));
   };
-  await documents.insert(one.context, { bucket: "b", documents: [encoded({ n: 1, e: [5, 0] })] });
+  await documents.insert(one.context, {
+    bucket: "b",
+    documents: [encodeObject({ n: 1, e: [5, 0] })],
+  });
   await documents.createIndexes(one.context, "b", [index]);
   await one.settled();
   one.begin();
-  await documents.insert(one.context, { bucket: "b", documents: [encoded({ n: 2, e: [1, 0] })] });
+  await documents.insert(one.context, {
+    bucket: "b",
+    documents: [encodeObject({ n: 2, e: [1, 0] })],
+  });
   assert.deepEqual([await namesFor(one), await namesFor(other)], [[2, 1], [1]]);
   one.rollback(one.transaction ?? assert.fail());
   assert.deepEqual(await namesFor(one), [1]);
@@ -36,7 +42,7 @@ test("a vector index is built for existing documents", async () => {
   const { documents } = engine;
   const session = engine.openSession();
   // These are too many documents to index synchronously.
-  const all = Array.from({ length: 2_000 }, (_, n) => encoded({ n, e: [n + 1, 0] }));
+  const all = Array.from({ length: 2_000 }, (_, n) => encodeObject({ n, e: [n + 1, 0] }));
   await documents.insert(session.context, { bucket: "b", documents: all });
   await documents.createIndexes(session.context, "b", [index]);
   const found = await documents.searchVectors(session.context, near);
@@ -53,7 +59,7 @@ test("a filtered search is exact, and avoids reading all documents", async () =>
   const { engine } = await memoryEngine(new RealClock());
   const { documents } = engine;
   const session = engine.openSession();
-  const all = Array.from({ length: 2_000 }, (_, n) => encoded({ n, copy: n, e: [n + 1, 0] }));
+  const all = Array.from({ length: 2_000 }, (_, n) => encodeObject({ n, copy: n, e: [n + 1, 0] }));
   await documents.createIndexes(session.context, "b", [index, { key: documentOf({ n: 1 }) }]);
   await documents.insert(session.context, { bucket: "b", documents: all });
   await session.settled();

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { checkDocumentRows } from "../../../test/support/document-rows.ts";
-import { numbered } from "../../../test/support/documents-database.ts";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
-import { EngineFixture, quiet } from "../../../test/support/engine-fixture.ts";
+import { numberedDocuments } from "../../../test/support/documents-database.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import { EngineFixture, waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { rounds } from "../../../test/support/torture.ts";
 
@@ -31,7 +31,7 @@ test("writes, transactions and lost records between the steps of a build", async
     const { documents } = engine;
     const own = engine.openSession();
     const held = engine.openSession();
-    const rows = numbered(COUNT, (id) => fieldsOf(id % 3)).map(encoded);
+    const rows = numberedDocuments(COUNT, (id) => fieldsOf(id % 3)).map(encodeObject);
     await documents.insert(own.context, { bucket, documents: rows });
     documents.beginIndexes(own.context, bucket, [{ key: documentOf(key) }]);
     await own.settled();
@@ -49,7 +49,7 @@ test("writes, transactions and lost records between the steps of a build", async
       await run(step).catch((error: unknown) => {
         if (!isCronosError(error, "CONFLICT") && !isCronosError(error, "IO")) throw error;
       });
-      await quiet(1);
+      await waitForIdle(1);
       // Ends the retry delay of a build whose log record was lost.
       await fixture.clock.advance(1_000);
     }

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 
 const index = { key: documentOf({ a: 1 }) };
@@ -15,7 +19,7 @@ test("a unique index rejects new duplicates, and cannot be built over existing o
   assert.equal((await insert({ _id: 3 })).inserted, 1);
   assert.equal((await insert({ _id: 4, a: null })).inserted, 0);
   const unique = [{ key: documentOf({ b: 1 }), isUnique: true }];
-  assert.throws(() => documents.createIndexes(session.context, "b", unique), isCode(11_000));
+  assert.throws(() => documents.createIndexes(session.context, "b", unique), hasMongoCode(11_000));
   assert.deepEqual(
     documents.listIndexes(session.context, "b").map(({ name }) => name),
     ["a_1"],
@@ -26,7 +30,7 @@ test("a unique index rejects new duplicates, and cannot be built over existing o
 
 test("createIndexes() also waits for an index that another request is building", async () => {
   const { engine, documents, session, insert } = await documentsDatabase(new TickingClock());
-  await insert(...numbered(1_000));
+  await insert(...numberedDocuments(1_000));
   documents.beginIndexes(session.context, "b", [index]);
   const { before, after } = await documents.createIndexes(engine.openSession().context, "b", [
     index,
@@ -42,7 +46,10 @@ test("createIndexes() retries a failed index", async () => {
   const unique = { ...index, isUnique: true };
   documents.beginIndexes(session.context, "b", [unique]);
   assert.equal(documents.listIndexes(session.context, "b")[0]?.state, "failed");
-  assert.throws(() => documents.createIndexes(session.context, "b", [unique]), isCode(11_000));
+  assert.throws(
+    () => documents.createIndexes(session.context, "b", [unique]),
+    hasMongoCode(11_000),
+  );
   await remove({ _id: 2 });
   await documents.createIndexes(session.context, "b", [unique]);
   assert.equal(documents.listIndexes(session.context, "b")[0]?.state, "ready");
@@ -62,8 +69,8 @@ test("dropIndexes() finds indexes by name and by key, and refuses the index on _
     documents.dropIndexes(session.context, "b", which);
   assert.equal(drop("a_1"), 4);
   assert.equal(drop(documentOf({ c: -1 })), 3);
-  assert.throws(() => drop("a_1"), isCode(27));
-  assert.throws(() => drop("_id_"), isCode(72));
+  assert.throws(() => drop("a_1"), hasMongoCode(27));
+  assert.throws(() => drop("_id_"), hasMongoCode(72));
   assert.equal(drop("*"), 2);
   assert.deepEqual(documents.listIndexes(session.context, "b"), []);
   await engine.close();
@@ -71,9 +78,9 @@ test("dropIndexes() finds indexes by name and by key, and refuses the index on _
 
 test("a large bucket cannot be indexed in a transaction", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
-  await insert(...numbered(501));
+  await insert(...numberedDocuments(501));
   await session.begin();
-  assert.throws(() => documents.createIndexes(session.context, "b", [index]), isCode(263));
+  assert.throws(() => documents.createIndexes(session.context, "b", [index]), hasMongoCode(263));
   await documents.createIndexes(session.context, "new", [index]);
   await session.commit(session.transaction ?? assert.fail());
   assert.equal(documents.listIndexes(session.context, "new")[0]?.state, "ready");
@@ -87,14 +94,14 @@ test("createIndexes() drops all its indexes on a failure or a timeout", async (t
   const indexes = [{ key: documentOf({ a: 1 }) }, { key: documentOf({ b: 1 }), isUnique: true }];
   await assert.rejects(
     async () => documents.createIndexes(session.context, "b", indexes),
-    isCode(11_000),
+    hasMongoCode(11_000),
   );
   assert.deepEqual(documents.listIndexes(session.context, "b"), []);
   const request = { bucket: "b", indexes: indexes.slice(0, 1), maxTimeMs: 1 };
   const late = documents.createIndexesWithin(session.context, request);
   await session.settled();
   log.hold();
-  await assert.rejects(async () => late, isCode(50));
+  await assert.rejects(async () => late, hasMongoCode(50));
   log.release();
   assert.deepEqual(documents.listIndexes(session.context, "b"), []);
 });

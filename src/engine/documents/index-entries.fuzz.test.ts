@@ -8,8 +8,8 @@ import * as fc from "fast-check";
 import { isCronosError } from "../../base/errors.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { checkDocumentRows } from "../../../test/support/document-rows.ts";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
-import { EngineFixture, quiet } from "../../../test/support/engine-fixture.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import { EngineFixture, waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import type { Session } from "../sessions/session.ts";
@@ -121,12 +121,12 @@ class World {
     switch (step.kind) {
       case "insert": {
         const { bucket: name, rows: given } = step;
-        const request = { bucket: name, documents: given.map(encoded), isOrdered: false };
+        const request = { bucket: name, documents: given.map(encodeObject), isOrdered: false };
         return documents.insert(session.context, request);
       }
       case "big": {
         // A bucket of this size is indexed in the background.
-        const large = encoded({ _id: 10, z: "x".repeat(600_000) });
+        const large = encodeObject({ _id: 10, z: "x".repeat(600_000) });
         return documents.insert(session.context, { bucket: "b", documents: [large] });
       }
       case "update": {
@@ -173,7 +173,7 @@ class World {
     }
     await this.#wait();
     // Wait for the background builds.
-    await quiet(40);
+    await waitForIdle(40);
     checkDocumentRows(this.#fixture.engine.openSession().view());
   }
 }

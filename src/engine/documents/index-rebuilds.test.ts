@@ -10,9 +10,9 @@ import { Follower } from "../../shard/follower.ts";
 import { openReplica } from "../../shard/replica.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { checkDocumentRows } from "../../../test/support/document-rows.ts";
-import { isCode, numbered } from "../../../test/support/documents-database.ts";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
-import { EngineFixture, quiet } from "../../../test/support/engine-fixture.ts";
+import { hasMongoCode, numberedDocuments } from "../../../test/support/documents-database.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import { EngineFixture, waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { makeIndexesStale } from "../../../test/support/stale-indexes.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { Engine } from "../engine.ts";
@@ -40,8 +40,8 @@ async function staleDatabase(t: TestContext, { count, indexes, more = [], change
   const { documents } = fixture.engine;
   const session = fixture.engine.openSession();
   await documents.createIndexes(session.context, bucket, indexes);
-  const rows = [...numbered(count, (id) => ({ name: `name ${id}` })), ...more];
-  await documents.insert(session.context, { bucket, documents: rows.map(encoded) });
+  const rows = [...numberedDocuments(count, (id) => ({ name: `name ${id}` })), ...more];
+  await documents.insert(session.context, { bucket, documents: rows.map(encodeObject) });
   await makeIndexesStale(session, changes);
   const list = () =>
     fixture.engine.documents.listIndexes(fixture.engine.openSession().context, bucket);
@@ -50,7 +50,7 @@ async function staleDatabase(t: TestContext, { count, indexes, more = [], change
     list,
     rows: () => fixture.engine.bucket(bucket),
     async rebuilt(): Promise<void> {
-      do await quiet();
+      do await waitForIdle();
       while (fixture.engine.documents.counts().indexBuilds > 0);
       checkDocumentRows(fixture.engine.openSession().view());
     },
@@ -79,7 +79,7 @@ test("a rebuild leaves indexes without a collation alone, and is not reported to
   ];
   const { fixture, list, rebuilt } = await staleDatabase(t, { count: LARGE, indexes });
   fixture.engine.documents.watch(fixture.engine.openSession().context, { bucket }).close();
-  await quiet();
+  await waitForIdle();
   const from = logIndex((await fixture.engine.stats()).logHeadIndex + 1);
   await fixture.restart();
   assert.deepEqual(
@@ -123,10 +123,13 @@ test("writes wait until a unique index can detect duplicates again", async (t) =
   const atomic = fixture.engine.transact((tx) => tx.bucket(bucket).insert({ name: last }));
   await assert.rejects(atomic, { code: "OVERLOADED", message: /'name_1' is being rebuilt/ });
   await Promise.all([
-    assert.rejects(rows().insert({ name: last }), isCode(11000)),
-    assert.rejects(rows().updateOne({ _id: 0 }, { $set: { name: last } }), isCode(11000)),
-    assert.rejects(rows().updateMany({ _id: 1 }, { $set: { name: last } }), isCode(11000)),
-    assert.rejects(rows().findOneAndUpdate({ _id: 2 }, { $set: { name: last } }), isCode(11000)),
+    assert.rejects(rows().insert({ name: last }), hasMongoCode(11000)),
+    assert.rejects(rows().updateOne({ _id: 0 }, { $set: { name: last } }), hasMongoCode(11000)),
+    assert.rejects(rows().updateMany({ _id: 1 }, { $set: { name: last } }), hasMongoCode(11000)),
+    assert.rejects(
+      rows().findOneAndUpdate({ _id: 2 }, { $set: { name: last } }),
+      hasMongoCode(11000),
+    ),
     rows().insert({ name: "NAME 701" }),
   ]);
   await database.rebuilt();
@@ -139,7 +142,7 @@ test("a write stops waiting for a rebuild on a timeout or when the database clos
   const limited = rows().updateOne({ _id: 0 }, { $set: { name: "x" } }, { maxTimeMs: 1_000 });
   const refused = assert.rejects(limited, { code: "OVERLOADED" });
   const closed = assert.rejects(rows().insert({ name: "y" }), { code: "CLOSED" });
-  await quiet();
+  await waitForIdle();
   await fixture.advance(1_000);
   await refused;
   await fixture.stop();
@@ -152,7 +155,7 @@ test("a transaction completes the unique index of a small bucket itself", async 
   assert.equal(list()[0]?.state, "building");
   const { engine } = fixture;
   const insert = (name: string) => engine.transact((tx) => tx.bucket(bucket).insert({ name }));
-  await assert.rejects(insert("NAME 399"), isCode(11000));
+  await assert.rejects(insert("NAME 399"), hasMongoCode(11000));
   await insert("name 400");
   await rebuilt();
 });
@@ -178,10 +181,10 @@ test("old duplicates are kept and reported until deleted, and new ones are rejec
   };
   assert.match(String(await reopened()), /^E11000 .* dup key: \{ name: "Name 1" \}$/);
   assert.equal(await rows().count({ name: "name 1" }, { collation }), 2);
-  await assert.rejects(rows().insert({ name: "nAME 1" }), isCode(11000));
+  await assert.rejects(rows().insert({ name: "nAME 1" }), hasMongoCode(11000));
   await rows().updateOne({ _id: "Name 1" }, { $set: { age: 1 } });
   await rows().createIndex({ name: 1 }, { unique: true, collation });
-  await assert.rejects(makeUnique(), isCode(359));
+  await assert.rejects(makeUnique(), hasMongoCode(359));
   await rows().deleteOne({ _id: "Name 1" });
   assert.match(String(await reopened()), /"NAME 2"/);
   await rows().deleteOne({ _id: "NAME 2" });

@@ -1,13 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ObjectId } from "../../bson/types.ts";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
-import { encoded } from "../../../test/support/documents-fixture.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 
 test("insert() stops at the first failure if it is ordered, and continues otherwise", async () => {
   const { engine, documents, session, find } = await documentsDatabase();
-  const rows = [{ _id: 1 }, { _id: 1 }, { _id: 2 }].map(encoded);
+  const rows = [{ _id: 1 }, { _id: 1 }, { _id: 2 }].map(encodeObject);
   const ordered = await documents.insert(session.context, { bucket: "b", documents: rows });
   assert.equal(ordered.inserted, 1);
   assert.deepEqual(
@@ -21,8 +25,8 @@ test("insert() stops at the first failure if it is ordered, and continues otherw
   const more = { bucket: "b", documents: rows, isOrdered: false };
   assert.deepEqual((await documents.insert(session.context, more)).ids, [2]);
   assert.deepEqual(await find(), [{ _id: 1 }, { _id: 2 }]);
-  const all = { bucket: "b", documents: [encoded({ _id: 3 }), ...rows], isAtomic: true };
-  assert.throws(() => documents.insert(session.context, all), isCode(11_000));
+  const all = { bucket: "b", documents: [encodeObject({ _id: 3 }), ...rows], isAtomic: true };
+  assert.throws(() => documents.insert(session.context, all), hasMongoCode(11_000));
   assert.equal(await documents.count(session.context, { bucket: "b" }), 2);
   await engine.close();
 });
@@ -35,13 +39,13 @@ test("insert() makes an ObjectId where there is no _id, and puts it first", asyn
   const [first] = await find({ _id: 7 });
   assert.deepEqual(Object.keys(first ?? {}), ["_id", "a"]);
   const { failed } = await insert({ _id: [1] });
-  assert.ok(isCode(53)(failed[0]?.error));
+  assert.ok(hasMongoCode(53)(failed[0]?.error));
   await engine.close();
 });
 
 test("a large insert runs in time slices, also in a transaction", async () => {
   const { engine, documents, session, find } = await documentsDatabase(new TickingClock());
-  const rows = numbered(9_000).map(encoded);
+  const rows = numberedDocuments(9_000).map(encodeObject);
   const inserting = documents.insert(session.context, { bucket: "b", documents: rows });
   assert.ok(inserting instanceof Promise);
   assert.equal((await inserting).inserted, 9_000);

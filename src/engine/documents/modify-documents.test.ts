@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 
 test("many documents are changed in parts, each once", async () => {
   const { engine, insert, find, update, remove } = await documentsDatabase(new TickingClock());
-  await insert(...numbered(2_000, () => ({ a: 1 })));
+  await insert(...numberedDocuments(2_000, () => ({ a: 1 })));
   const { matched, modified } = await update({ a: { $gte: 1 } }, { $inc: { a: 1 } });
   assert.deepEqual([matched, modified], [2_000, 2_000]);
   assert.equal((await find({ a: 2 })).length, 2_000);
@@ -18,7 +22,7 @@ test("many documents are changed in parts, each once", async () => {
 
 test("documents that are changed concurrently are checked again", async () => {
   const { engine, documents, insert, find, update } = await documentsDatabase(new TickingClock());
-  await insert(...numbered(1_000, () => ({ a: 1 })));
+  await insert(...numberedDocuments(1_000, () => ({ a: 1 })));
   const updating = update({ a: 1 }, { $set: { b: 1 } });
   const other = engine.openSession();
   const change = { filter: documentOf({ _id: 999 }), update: documentOf({ $set: { a: 2 } }) };
@@ -30,7 +34,7 @@ test("documents that are changed concurrently are checked again", async () => {
 
 test("in a transaction many documents are changed together", async () => {
   const { engine, session, insert, find, update } = await documentsDatabase(new TickingClock());
-  await insert(...numbered(1_000, () => ({ a: 1 })));
+  await insert(...numberedDocuments(1_000, () => ({ a: 1 })));
   await session.begin();
   assert.equal((await update({}, { $inc: { a: 1 } })).modified, 1_000);
   assert.equal((await find({ a: 2 })).length, 1_000);
@@ -43,13 +47,13 @@ test("a transaction commits nothing of a statement that fails after its first st
   const { engine, documents, session, insert, find, update } = await documentsDatabase(
     new TickingClock(),
   );
-  await insert(...numbered(1_000, (id) => ({ a: id })));
+  await insert(...numberedDocuments(1_000, (id) => ({ a: id })));
   await documents.changeBucket(session.context, "b", {
     validator: documentOf({ a: { $lt: 1_000 } }),
   });
   await session.begin();
   const transaction = session.transaction ?? assert.fail();
-  await assert.rejects(update({}, { $inc: { a: 1 } }), isCode(121));
+  await assert.rejects(update({}, { $inc: { a: 1 } }), hasMongoCode(121));
   await session.commit(transaction);
   assert.deepEqual(await find({ _id: 0 }), [{ _id: 0, a: 0 }]);
   await engine.close();
@@ -66,7 +70,7 @@ test("documents that are too large for one operation together are changed in par
 
 test("an update continues with smaller parts if a part is too large for a record", async () => {
   const { engine, insert, update } = await documentsDatabase(new TickingClock(undefined, 10));
-  await insert(...numbered(16));
+  await insert(...numberedDocuments(16));
   assert.equal((await update({}, { $set: { text: "x".repeat(2_200_000) } })).modified, 16);
   await engine.close();
 });

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mongoCommander } from "../../../test/support/mongo-fixture.ts";
+import { mongoCommandRunner } from "../../../test/support/mongo-fixture.ts";
 
 test("a single shard keeps a shard key, and has all documents of the bucket", async (t) => {
-  const ask = await mongoCommander(t);
+  const ask = await mongoCommandRunner(t);
   await ask({ shardCollection: "test.b", key: { k: 1 }, unique: true, $db: "admin" });
   await ask({ insert: "b", documents: [{ k: 1 }, { k: 2 }, { k: 2 }] });
   const { count, sharded } = await ask({ collStats: "b" });

@@ -7,10 +7,10 @@ import { test } from "node:test";
 import type { BsonArray } from "../../bson/types.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { checkDocumentRows } from "../../../test/support/document-rows.ts";
-import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
+import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
 import type { DocumentsDatabase } from "../../../test/support/documents-database.ts";
-import { allOf, bson, documentOf, plain } from "../../../test/support/documents-fixture.ts";
-import { RandomPlaces } from "../../../test/support/random-places.ts";
+import { drainCursor, bson, documentOf, toPlain } from "../../../test/support/documents-fixture.ts";
+import { RandomGeometry } from "../../../test/support/random-places.ts";
 import { seeds } from "../../../test/support/torture.ts";
 
 type Fields = Record<string, unknown>;
@@ -35,7 +35,7 @@ async function compare({ documents, session }: DocumentsDatabase, filter: Fields
   const request = { bucket, filter: documentOf(filter), projection };
   const find = async (hint: Fields): Promise<readonly Fields[]> => {
     const cursor = await documents.find(session.context, { ...request, hint: documentOf(hint) });
-    return (await allOf(cursor)) as readonly Fields[];
+    return (await drainCursor(cursor)) as readonly Fields[];
   };
   const indexed = await find({});
   const scanned = await find({ $natural: 1 });
@@ -52,7 +52,7 @@ async function compare({ documents, session }: DocumentsDatabase, filter: Fields
 
 for (const seed of seeds(3, 300)) {
   test(`text and geo indexes agree with a scan, seed ${seed}`, async () => {
-    const random = new RandomPlaces(new SeededRandom(seed));
+    const random = new RandomGeometry(new SeededRandom(seed));
     const prefix = random.pick([{}, { shop: 1 }]);
     const kinds = [{ text: "text" }, { "in.at": "2dsphere" }, { flat: "2d" }];
     const database = await withIndexes([...kinds.map((key) => ({ ...prefix, ...key })), { n: 1 }]);
@@ -67,7 +67,8 @@ for (const seed of seeds(3, 300)) {
     });
     // Rings at the pole may cross themselves.
     const unlessInvalid = (error: Error): void => assert.match(error.message, /Loop /);
-    for (const row of numbered(100, fields)) await database.insert(row).catch(unlessInvalid);
+    for (const row of numberedDocuments(100, fields))
+      await database.insert(row).catch(unlessInvalid);
     for (let id = 0; id < 20; id++) {
       const [name, value] = random.pick(Object.entries(fields()));
       await database.update({ _id: id }, { $set: { [name]: value } }).catch(unlessInvalid);
@@ -91,7 +92,7 @@ test("searches read few documents, and explain names their index", async () => {
   const keys = [{ text: "text" }, { at: "2dsphere" }, { flat: "2d" }, { rare: 1 }];
   const { engine, documents, session, insert } = await withIndexes(keys);
   await insert(
-    ...numbered(1_024, (id) => {
+    ...numberedDocuments(1_024, (id) => {
       const at = [(id % 32) / 100, Math.floor(id / 32) / 100];
       return { text: `common word${id}`, at, flat: at, rare: id % 500 === 0 };
     }),
@@ -116,7 +117,7 @@ test("searches read few documents, and explain names their index", async () => {
   for (const [stages, count, plan] of cases) {
     const request = { bucket, pipeline: bson(stages) as BsonArray, isRun: count > 0 };
     const { winningPlan, ...counts } = await documents.explain(session.context, request);
-    assert.match(JSON.stringify(plain(winningPlan)), plan);
+    assert.match(JSON.stringify(toPlain(winningPlan)), plan);
     if (count === 0) continue;
     assert.equal(counts.documentsReturned, count);
     assert.ok((counts.documentsExamined as number) < 30, JSON.stringify([stages, counts]));

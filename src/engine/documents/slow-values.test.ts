@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentsDatabase, isCode } from "../../../test/support/documents-database.ts";
-import { allOf, bson, documentOf, plain } from "../../../test/support/documents-fixture.ts";
+import { documentsDatabase, hasMongoCode } from "../../../test/support/documents-database.ts";
+import { drainCursor, bson, documentOf, toPlain } from "../../../test/support/documents-fixture.ts";
 import { readDocument } from "../../bson/read.ts";
 import type { BsonArray } from "../../bson/types.ts";
 
@@ -25,13 +25,13 @@ test("a long `let`, upsert or projection pauses, and the write is done once", as
   });
   assert.ok(modified instanceof Promise);
   const { document } = await modified;
-  assert.deepEqual(plain(readDocument(document ?? assert.fail())), { _id: 1, twice: 100_000 });
+  assert.deepEqual(toPlain(readDocument(document ?? assert.fail())), { _id: 1, twice: 100_000 });
   assert.deepEqual(await find(), [{ _id: 1, n: 50_000 }]);
   const filter = documentOf({ $expr: { $eq: ["$n", "$$n"] } });
   const variables = documentOf({ n: sumTo(50_000) });
   const cursor = documents.find(session.context, { bucket: "b", filter, let: variables });
   assert.ok(cursor instanceof Promise);
-  assert.equal((await allOf(await cursor)).length, 1);
+  assert.equal((await drainCursor(await cursor)).length, 1);
 });
 
 test("maxTimeMs ends a `let` that would never end", async (t) => {
@@ -39,5 +39,5 @@ test("maxTimeMs ends a `let` that would never end", async (t) => {
   t.after(() => engine.close());
   const endless = { $map: { input: { $range: [0, 1_000_000] }, in: sumTo("$$this") } };
   const request = { bucket: "b", pipeline: [], let: documentOf({ endless }), maxTimeMs: 20 };
-  await assert.rejects(async () => documents.aggregate(session.context, request), isCode(50));
+  await assert.rejects(async () => documents.aggregate(session.context, request), hasMongoCode(50));
 });

@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allOf } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
+import { drainCursor } from "../../../test/support/documents-fixture.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 
 test("a cursor shows one state, whatever its session does meanwhile", async () => {
   const { engine, session, insert, remove, cursor: cursorOf } = await documentsDatabase();
-  await insert(...numbered(300));
+  await insert(...numberedDocuments(300));
   await session.settled();
   const cursor = cursorOf();
   assert.equal((await cursor.next(10, 1_000_000)).length, 10);
@@ -15,35 +19,35 @@ test("a cursor shows one state, whatever its session does meanwhile", async () =
   assert.equal((await cursor.next(10, 1_000_000)).length, 10);
   session.rollback(session.transaction ?? assert.fail());
   await remove();
-  assert.equal((await allOf(cursor)).length, 280);
+  assert.equal((await drainCursor(cursor)).length, 280);
   await engine.close();
 });
 
 test("a cursor sees the state at the time of its first read", async () => {
   const { engine, session, insert, remove, cursor: cursorOf } = await documentsDatabase();
-  await insert(...numbered(300));
+  await insert(...numberedDocuments(300));
   await session.settled();
   const cursor = cursorOf();
   await remove({ _id: { $lt: 100 } });
   await session.settled();
-  assert.equal((await allOf(cursor)).length, 200);
+  assert.equal((await drainCursor(cursor)).length, 200);
   await engine.close();
 });
 
 test("a cursor that begins with writes in flight shows them once", async () => {
   const { engine, session, insert, cursor: cursorOf } = await documentsDatabase();
-  void insert(...numbered(50));
+  void insert(...numberedDocuments(50));
   assert.ok(session.pending);
   const cursor = cursorOf();
   const first = await cursor.next(10, 1_000_000);
-  assert.equal(first.length + (await allOf(cursor)).length, 50);
+  assert.equal(first.length + (await drainCursor(cursor)).length, 50);
   await engine.close();
 });
 
 test("a cursor that is closed while it reads holds nothing", async () => {
   const database = await documentsDatabase(new TickingClock());
   const { engine, insert, cursor: cursorOf } = database;
-  void insert(...numbered(50));
+  void insert(...numberedDocuments(50));
   const cursor = cursorOf();
   const reading = cursor.next(10, 1_000_000);
   cursor.close();
@@ -55,9 +59,9 @@ test("a cursor that is closed while it reads holds nothing", async () => {
 test("a read fails at its time limit", async () => {
   const database = await documentsDatabase(new TickingClock());
   const { engine, insert, cursor: cursorOf } = database;
-  await insert(...numbered(2_000));
+  await insert(...numberedDocuments(2_000));
   const cursor = cursorOf({ maxTimeMs: 5 });
-  await assert.rejects(async () => allOf(cursor), isCode(50));
+  await assert.rejects(async () => drainCursor(cursor), hasMongoCode(50));
   assert.equal((await engine.stats()).snapshotAgeMsMax, 0);
   await engine.close();
 });
@@ -65,10 +69,10 @@ test("a read fails at its time limit", async () => {
 test("a read ends when its client disconnects, but a write continues", async () => {
   const database = await documentsDatabase(new TickingClock());
   const { engine, session, insert, update, cursor: cursorOf } = database;
-  await insert(...numbered(2_000));
+  await insert(...numberedDocuments(2_000));
   await session.settled();
   const cursor = cursorOf();
-  const reading = allOf(cursor, 2_000);
+  const reading = drainCursor(cursor, 2_000);
   session.reset();
   await assert.rejects(reading, { code: "CLOSED" });
   assert.equal((await engine.stats()).snapshotAgeMsMax, 0);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
-import { encoded } from "../../../test/support/documents-fixture.ts";
+import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { isWritingCall } from "../operations/document-operations.ts";
 import { BucketCallGuard } from "./library/documents-in-use.ts";
@@ -20,7 +20,7 @@ class WorkClock extends RealClock {
 
 test("the cursor yields after each time slice, and no sooner", async () => {
   const clock = new WorkClock();
-  const next = () => [encoded({})];
+  const next = () => [encodeObject({})];
   const cursor = new YieldingCursor({ isExhausted: false, next, close: () => {} }, clock);
   const waits: boolean[] = [];
   for (let batches = 0; batches < 6; batches++) {
@@ -35,7 +35,7 @@ test("the cursor yields after each time slice, and no sooner", async () => {
 test("a loop over the library's cursor yields to the event loop", async () => {
   const clock = new WorkClock();
   const { engine, documents, session, insert } = await documentsDatabase(clock);
-  await insert(...numbered(2_500, () => ({})));
+  await insert(...numberedDocuments(2_500, () => ({})));
   await session.settled();
   const use = new BucketCallGuard();
   const source = new LocalDocuments({
@@ -44,7 +44,7 @@ test("a loop over the library's cursor yields to the event loop", async () => {
     use,
     writes: isWritingCall,
   });
-  const args = encoded({ filter: {}, options: {} });
+  const args = encodeObject({ filter: {}, options: {} });
   const happened: (number | string)[] = [];
   for await (const batch of source.read({ bucket: "b", operation: "find", args })) {
     happened.push(batch.documents.length);

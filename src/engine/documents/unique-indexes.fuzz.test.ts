@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { isCronosError } from "../../base/errors.ts";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase } from "../../../test/support/documents-database.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import type { Session } from "../sessions/session.ts";
@@ -35,7 +35,7 @@ test("no two documents have the same value in a unique index", async () => {
       if (kind === "insert") {
         await documents.insert(session.context, {
           bucket: "b",
-          documents: [encoded({ _id: id, a })],
+          documents: [encodeObject({ _id: id, a })],
         });
       } else if (kind === "update") {
         await documents.update(session.context, {

@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 
 test("an upsert inserts the filter's fields, once", async () => {
@@ -22,7 +26,7 @@ test("an upsert inserts the filter's fields, once", async () => {
 
 test("concurrent upserts create one document, even after long scans", async () => {
   const { engine, documents, insert, find } = await documentsDatabase(new TickingClock());
-  await insert(...numbered(1_000));
+  await insert(...numberedDocuments(1_000));
   const change = { filter: documentOf({ a: 1 }), update: documentOf({ $inc: { n: 1 } }) };
   const request = { bucket: "b", ...change, isMulti: false, isUpsert: true };
   const unique = { key: documentOf({ a: 1 }), isUnique: true, isSparse: true };
@@ -54,11 +58,11 @@ test("findAndModify() returns the old or new version of the first document in so
     const request = { bucket: "b", filter: documentOf({ a: { $lt: 3 } }), sort, ...more };
     return documents.findAndModify(session.context, request);
   };
-  assert.deepEqual((await modify({ update })).document, encoded({ _id: 2, a: 2 }));
+  assert.deepEqual((await modify({ update })).document, encodeObject({ _id: 2, a: 2 }));
   const projection = documentOf({ b: 1 });
   const after = await modify({ update, returnsNew: true, projection });
-  assert.deepEqual(after.document, encoded({ _id: 2, b: 1 }));
-  assert.deepEqual((await modify({})).document, encoded({ _id: 2, a: 2, b: 1 }));
+  assert.deepEqual(after.document, encodeObject({ _id: 2, b: 1 }));
+  assert.deepEqual((await modify({})).document, encodeObject({ _id: 2, a: 2, b: 1 }));
   assert.deepEqual(await find(), [
     { _id: 1, a: 1 },
     { _id: 3, a: 3 },
@@ -92,8 +96,8 @@ test("transactions change documents together, or conflict", async () => {
 
 test("an invalid request fails even if there is nothing to change", async () => {
   const { engine, update, remove } = await documentsDatabase();
-  await assert.rejects(update({ a: { $nope: 1 } }, { $set: { a: 1 } }), isCode(2));
-  await assert.rejects(update({}, { $nope: { a: 1 } }), isCode(9));
+  await assert.rejects(update({ a: { $nope: 1 } }, { $set: { a: 1 } }), hasMongoCode(2));
+  await assert.rejects(update({}, { $nope: { a: 1 } }), hasMongoCode(9));
   assert.deepEqual(await remove({ a: 1 }), []);
   await engine.close();
 });
@@ -108,7 +112,7 @@ test("a whole document replaces one, never many", async () => {
   for (const document of [{ b: 1 }, {}]) {
     await assert.rejects(update({}, document), (error) => {
       const text = "multi update is not supported for replacement-style update";
-      return isCode(9)(error) && (error as Error).message === text;
+      return hasMongoCode(9)(error) && (error as Error).message === text;
     });
   }
   assert.deepEqual(await find(), rows);

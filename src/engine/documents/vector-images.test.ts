@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encoded } from "../../../test/support/documents-fixture.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { readField } from "../../bson/read.ts";
 import { vectorIndexRequest } from "../../models/documents/vector/vector-index.ts";
@@ -21,7 +21,7 @@ test("the vectors in memory match the rows after any writes", async () => {
   const random = new SeededRandom(7);
   const vector = () => Array.from({ length: 4 }, () => random.below(2_000) / 1_000 - 1.0001);
   const bucket = "b";
-  const some = Array.from({ length: 2_000 }, (_, n) => encoded({ n, e: vector() }));
+  const some = Array.from({ length: 2_000 }, (_, n) => encodeObject({ n, e: vector() }));
   await documents.createIndexes(writer.context, bucket, [index]);
   for (let round = 0; round < 60; round++) {
     const n = random.below(2_500);

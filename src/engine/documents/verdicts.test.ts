@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
-import { bson, documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
+import { bson, documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { workMeter } from "../../base/work-meter.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
@@ -58,7 +62,7 @@ test("maxTimeMS interrupts an expression wherever it is used", async () => {
       }),
     () => documents.delete(session.context, { ...request, filter, isMulti }),
   ];
-  for (const run of runs) await assert.rejects(async () => run(), isCode(50), String(run));
+  for (const run of runs) await assert.rejects(async () => run(), hasMongoCode(50), String(run));
   await engine.close();
 });
 
@@ -103,12 +107,18 @@ for (const [count, n] of [
     for (const name of ["b", "out", "merged"])
       documents.createBucket(session.context, name, { validator });
     const before = workMeter.done;
-    assert.equal((await insert(...numbered(count, () => ({ n, floor: 0 })))).inserted, count);
+    assert.equal(
+      (await insert(...numberedDocuments(count, () => ({ n, floor: 0 })))).inserted,
+      count,
+    );
     assert.ok(workMeter.done - before > TURN_WORK_MAX);
     const { failed, inserted } = await insert({ n, floor: 0 }, { n, floor: 1e9 }, { n, floor: 0 });
-    assert.deepEqual([inserted, failed[0]?.index, isCode(121)(failed[0]?.error)], [1, 1, true]);
+    assert.deepEqual(
+      [inserted, failed[0]?.index, hasMongoCode(121)(failed[0]?.error)],
+      [1, 1, true],
+    );
     assert.equal((await update({}, { $inc: { floor: 1 } })).modified, count + 1);
-    await assert.rejects(update({}, { $set: { floor: 1e9 } }), isCode(121));
+    await assert.rejects(update({}, { $set: { floor: 1e9 } }), hasMongoCode(121));
     const upsert = { filter: documentOf({ _id: -1 }), update: documentOf({ n, floor: 1 }) };
     await documents.update(session.context, {
       bucket: "b",
@@ -120,7 +130,10 @@ for (const [count, n] of [
     await aggregate({ $merge: "merged" });
     const whenMatched = [{ $set: { given: "$$sum", own: long(100) } }];
     await aggregate({ $merge: { into: "merged", let: { sum: long(100) }, whenMatched } });
-    await assert.rejects(aggregate({ $set: { floor: 1e9 } }, { $merge: "merged" }), isCode(121));
+    await assert.rejects(
+      aggregate({ $set: { floor: 1e9 } }, { $merge: "merged" }),
+      hasMongoCode(121),
+    );
     const sum = 100 * (n - 1);
     assert.equal((await find({ floor: 1 }, "out")).length, count + 2);
     assert.equal((await find({ floor: 1, given: sum, own: sum }, "merged")).length, count + 2);
@@ -138,10 +151,10 @@ test("maxTimeMS ends a validator and the expressions of $merge", async () => {
   const $merge = { into: "b", let: { endless }, whenMatched: [{ $set: { a: "$$endless" } }] };
   const pipeline = bson([{ $merge }]) as BsonArray;
   const merge = async () => documents.aggregate(session.context, { ...request, pipeline });
-  await assert.rejects(merge, isCode(50));
+  await assert.rejects(merge, hasMongoCode(50));
   documents.changeBucket(session.context, "b", { validator: documentOf({ $expr: endless }) });
-  const inserted = { ...request, documents: [encoded({ n: 100_000 })] };
-  await assert.rejects(async () => documents.insert(session.context, inserted), isCode(50));
+  const inserted = { ...request, documents: [encodeObject({ n: 100_000 })] };
+  await assert.rejects(async () => documents.insert(session.context, inserted), hasMongoCode(50));
   assert.deepEqual(await find(), [{ _id: 1, n: 100_000 }]);
   await engine.close();
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allOf, documentOf, encoded } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, isCode } from "../../../test/support/documents-database.ts";
+import { drainCursor, documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import { documentsDatabase, hasMongoCode } from "../../../test/support/documents-database.ts";
 import type { DocumentsDatabase } from "../../../test/support/documents-database.ts";
 import { workMeter } from "../../base/work-meter.ts";
 import { ATTEMPT_WORK_MAX } from "../../mql/pauses.ts";
@@ -38,7 +38,9 @@ test("a view answers reads with its pipeline", async () => {
   assert.deepEqual(await find({ a: 3 }, "named"), [{ _id: 3, a: 3, sum: 13, name: "n" }]);
   const request = { bucket: "large", sort: documentOf({ sum: -1 }), limit: 1 };
   const projection = documentOf({ sum: 1 });
-  const found = await allOf(await documents.find(session.context, { ...request, projection }));
+  const found = await drainCursor(
+    await documents.find(session.context, { ...request, projection }),
+  );
   assert.deepEqual(found, [{ _id: 3, sum: 13 }]);
   const all = { bucket: "large" };
   const some = { ...all, filter: documentOf({ sum: 12 }) };
@@ -76,9 +78,9 @@ test("a view rejects operations that need stored documents", async () => {
   const bucket = "large";
   const inserted = await documents.insert(session.context, {
     bucket,
-    documents: [encoded({ a: 9 })],
+    documents: [encodeObject({ a: 9 })],
   });
-  assert.ok(isCode(166)(inserted.failed[0]?.error));
+  assert.ok(hasMongoCode(166)(inserted.failed[0]?.error));
   const filter = documentOf({});
   const calls: readonly (() => unknown)[] = [
     () => documents.update(session.context, { bucket, filter, update: filter, isMulti: false }),
@@ -94,10 +96,10 @@ test("a view rejects operations that need stored documents", async () => {
         dropsTarget: false,
       }),
   ];
-  for (const call of calls) assert.throws(call, isCode(166), String(call));
-  await assert.rejects(database.aggregate({ $out: bucket }), isCode(166));
+  for (const call of calls) assert.throws(call, hasMongoCode(166), String(call));
+  await assert.rejects(database.aggregate({ $out: bucket }), hasMongoCode(166));
   const collation = documentOf({ locale: "en" });
-  assert.throws(() => documents.count(session.context, { bucket, collation }), isCode(167));
+  assert.throws(() => documents.count(session.context, { bucket, collation }), hasMongoCode(167));
   assert.equal(documents.dropBucket(session.context, bucket), true);
   assert.deepEqual(await database.find({ a: 3 }, "named"), []);
   await database.engine.close();
@@ -110,14 +112,14 @@ test("a view cannot be created with an unsuitable pipeline", async () => {
     () => {
       createView(database, name, { on, stages });
     };
-  assert.throws(create("v", "b", { $nothing: 1 }), isCode(40324));
-  assert.throws(create("v", "b", { $out: "c" }), isCode(167));
-  assert.throws(create("v", "v"), isCode(5));
+  assert.throws(create("v", "b", { $nothing: 1 }), hasMongoCode(40324));
+  assert.throws(create("v", "b", { $out: "c" }), hasMongoCode(167));
+  assert.throws(create("v", "v"), hasMongoCode(5));
   create("v", "later")();
-  assert.throws(create("later", "v"), isCode(5));
+  assert.throws(create("later", "v"), hasMongoCode(5));
   // Views that a join refers to are not resolved until the join runs.
   create("w", "b", { $lookup: { from: "w", pipeline: [], as: "w" } })();
-  await assert.rejects(database.find({}, "w"), isCode(165));
+  await assert.rejects(database.find({}, "w"), hasMongoCode(165));
   await database.engine.close();
 });
 

@@ -2,9 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readDocument } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
-import { documentOf, encoded, plain } from "../../../test/support/documents-fixture.ts";
-import { quiet } from "../../../test/support/engine-fixture.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
+import { documentOf, encodeObject, toPlain } from "../../../test/support/documents-fixture.ts";
+import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { DOCUMENT_BYTES_MAX } from "../../models/documents/bucket-writer.ts";
 import { hasReceipts, receiptSessionKey } from "../../models/documents/receipts.ts";
@@ -13,7 +17,8 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 const bucket = "b";
 const once = { session: receiptSessionKey("s"), number: 1n, statement: 0, mayBeDone: true };
 const increase = { bucket, update: documentOf({ $inc: { a: 1 } }), isMulti: false, once };
-const shown = (document: Buffer | undefined): unknown => document && plain(readDocument(document));
+const shown = (document: Buffer | undefined): unknown =>
+  document && toPlain(readDocument(document));
 
 test("a retried update is applied once, and returns the same result", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
@@ -29,9 +34,9 @@ test("a retried update is applied once, and returns the same result", async () =
   // A new number identifies a new write, and invalidates the previous receipt.
   await documents.update(session.context, { ...request, once: { ...once, number: 2n } });
   assert.deepEqual(await find(), [{ _id: 1, a: 2 }]);
-  assert.throws(() => documents.update(session.context, request), isCode(225));
+  assert.throws(() => documents.update(session.context, request), hasMongoCode(225));
   const other = { bucket, filter: request.filter, isMulti: false, once: { ...once, number: 2n } };
-  assert.throws(() => documents.delete(session.context, other), isCode(72));
+  assert.throws(() => documents.delete(session.context, other), hasMongoCode(72));
   await engine.close();
 });
 
@@ -82,7 +87,7 @@ test("a retried findAndModify() returns the original document", async () => {
 
 test("a retried findAndModify() also returns a document that fills a whole operation", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
-  const rest = encoded({ _id: 1, a: 0, text: "" }).length;
+  const rest = encodeObject({ _id: 1, a: 0, text: "" }).length;
   await insert({ _id: 1, a: 0, text: "x".repeat(DOCUMENT_BYTES_MAX - rest) });
   const request = { ...increase, filter: documentOf({ _id: 1 }) };
   const { document } = await documents.findAndModify(session.context, request);
@@ -95,7 +100,7 @@ test("a retried findAndModify() also returns a document that fills a whole opera
 
 test("a retried update that scans for many time slices is applied once", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase(new TickingClock());
-  await insert(...numbered(3_000, (id) => ({ b: id, a: 0 })));
+  await insert(...numberedDocuments(3_000, (id) => ({ b: id, a: 0 })));
   const request = { ...increase, filter: documentOf({ b: 2_999 }) };
   const first = documents.update(session.context, request);
   assert.ok(first instanceof Promise);
@@ -107,7 +112,7 @@ test("a retried update that scans for many time slices is applied once", async (
 
 test("a retried insert skips inserted documents, and retries failed ones", async () => {
   const { engine, documents, session, find, remove } = await documentsDatabase();
-  const rows = [0, 1, 1, 2, 3].map((_id) => encoded({ _id }));
+  const rows = [0, 1, 1, 2, 3].map((_id) => encodeObject({ _id }));
   const request = { bucket, documents: rows, once, isOrdered: false };
   const first = await documents.insert(session.context, {
     ...request,
@@ -131,7 +136,7 @@ test("a retried insert skips inserted documents, and retries failed ones", async
 test("receipts are deleted with their session, or after half an hour", async () => {
   const clock = new SimulatedClock();
   const { engine, documents, session } = await documentsDatabase(clock);
-  const request = { bucket, documents: [encoded({})], once };
+  const request = { bucket, documents: [encodeObject({})], once };
   const write = (): unknown => documents.insert(session.context, request);
   const view = (): boolean => hasReceipts(engine.openSession().view());
   await write();
@@ -142,7 +147,7 @@ test("receipts are deleted with their session, or after half an hour", async () 
   await write();
   for (let minute = 0; minute < 40; minute++) {
     await clock.advance(60_000);
-    await quiet();
+    await waitForIdle();
   }
   assert.equal(view(), false);
   await engine.close();

@@ -2,7 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkDocumentRows } from "../../../test/support/document-rows.ts";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
-import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
 import type { DocumentsDatabase } from "../../../test/support/documents-database.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 
@@ -40,7 +44,7 @@ test("$out that fails leaves everything as it was", async () => {
   await documents.createIndexes(session.context, "out", [
     { key: documentOf({ a: 1 }), isUnique: true },
   ]);
-  await assert.rejects(aggregate({ $out: "out" }), isCode(11_000));
+  await assert.rejects(aggregate({ $out: "out" }), hasMongoCode(11_000));
   assert.deepEqual(await find({}, "out"), []);
   assert.deepEqual(namesIn(database), ["b", "out"]);
   await engine.close();
@@ -67,7 +71,7 @@ test("$out completes unfinished indexes in the new collection", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase(
     new TickingClock(),
   );
-  await insert(...numbered(1_000));
+  await insert(...numberedDocuments(1_000));
   documents.beginIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await aggregate({ $limit: 3 }, { $out: "b" });
   assert.equal(documents.listIndexes(session.context, "b")[0]?.state, "ready");
@@ -92,9 +96,9 @@ test("$merge does what whenMatched and whenNotMatched say", async () => {
     { _id: 1, old: true, n: 1 },
     second,
   ]);
-  await assert.rejects(merge({ whenMatched: "fail" }), isCode(11_000));
-  await assert.rejects(merge({ whenNotMatched: "fail" }), isCode(13_113));
-  await assert.rejects(merge({ on: "a" }), isCode(51_183));
+  await assert.rejects(merge({ whenMatched: "fail" }), hasMongoCode(11_000));
+  await assert.rejects(merge({ whenNotMatched: "fail" }), hasMongoCode(13_113));
+  await assert.rejects(merge({ on: "a" }), hasMongoCode(51_183));
   await engine.close();
 });
 
@@ -108,7 +112,7 @@ test("$merge finds documents by a unique index, and keeps their _id", async () =
   await aggregate(merge);
   await aggregate({ $project: { _id: 0, a: 1, c: { $literal: 2 } } }, merge);
   assert.deepEqual(await find({}, "t"), [{ _id: 1, a: 1, b: 1, c: 2 }]);
-  await assert.rejects(aggregate({ $set: { _id: 5 } }, merge), isCode(66));
+  await assert.rejects(aggregate({ $set: { _id: 5 } }, merge), hasMongoCode(66));
   await engine.close();
 });
 

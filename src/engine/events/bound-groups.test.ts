@@ -1,7 +1,7 @@
 /** A binding's consumer group is reserved for that binding. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSeriesEngine, rowsOf } from "../../../test/support/series-engine.ts";
+import { openSeriesEngine, measurementRows } from "../../../test/support/series-engine.ts";
 import type { ScopedEvents } from "./events-service.ts";
 
 const silent = { deliver: () => true, ended: () => {} };
@@ -38,7 +38,7 @@ test("the group of a binding cannot be joined, moved, paused or deleted by other
   // A group that was paused under an earlier version can continue.
   await events.pauseGroup(group, "t", false);
   await db.pass(1000);
-  assert.deepEqual(await rowsOf(db, "m"), ["0 1"]);
+  assert.deepEqual(await measurementRows(db, "m"), ["0 1"]);
   await db.ask("DROP BINDING b ON db");
   for (const [, run] of changing) await run(events);
   assert.deepEqual(await events.getGroup(group), []);

@@ -1,33 +1,33 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  ids,
-  oneOfEach,
+  eventIds,
+  createEventInEachState,
   openTopic,
-  states,
+  expectedStates,
   topic,
 } from "../../../test/support/events-in-states.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 
 test("publish with replace replaces an unfinished event", async (t) => {
-  const { db, next, running } = await oneOfEach(t);
+  const { db, next, running } = await createEventInEachState(t);
   const at = db.clock.now() + 5000;
-  for (const id of ids) {
+  for (const id of eventIds) {
     const event = { topic, id, at, payload: "new" };
     const { duplicate, replaced } = await db.events.publish(event, { replace: true });
-    const state = states[id];
+    const state = expectedStates[id];
     const isDone = state === "acknowledged" || state === "dead";
     assert.deepEqual([duplicate, replaced], [false, isDone ? undefined : state], id);
   }
   assert.equal(running.signal.aborted, true);
   await db.advance(5000);
   const seen = new Map<string, string>();
-  for (const _ of ids) {
+  for (const _ of eventIds) {
     const event = await next();
     seen.set(event.id, Buffer.from(event.payload).toString());
     await event.ack();
   }
-  assert.deepEqual([...seen.keys()].sort(), [...ids].sort());
+  assert.deepEqual([...seen.keys()].sort(), [...eventIds].sort());
   assert.deepEqual(new Set(seen.values()), new Set(["new"]));
   assert.equal(db.events.counts().eventsReady, 0);
 });

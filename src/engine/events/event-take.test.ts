@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EngineFixture, quiet } from "../../../test/support/engine-fixture.ts";
+import { EngineFixture, waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { EncodedDelivery } from "./encoded-events.ts";
@@ -97,7 +97,7 @@ test("cancel() loses no events, even if some had arrived", async (t) => {
   const waiting = ask(db, { waitMs: forEver, count: 5 });
   await db.quiet();
   await db.publishRange(0, 1);
-  await quiet(1);
+  await waitForIdle(1);
   waiting.cancel();
   const gone = ask(db, { waitMs: forEver });
   gone.cancel();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
-import type { FixtureOptions, Inbox, Received } from "../../../test/support/engine-fixture.ts";
+import type { FixtureOptions, Inbox, ReceivedEvent } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import type { CoreScope } from "../library/database-api.ts";
 import type { WorkFailure, WorkHandler } from "./events-api.ts";
@@ -10,7 +10,7 @@ import type { WorkFailure, WorkHandler } from "./events-api.ts";
 /** Consumers that increment the key "done" in the transaction that acknowledges each event. */
 async function opened(t: TestContext, options: FixtureOptions = {}) {
   const db = await EngineFixture.start(t, options);
-  const count = (event: Received | undefined, then?: (tx: CoreScope) => void) => {
+  const count = (event: ReceivedEvent | undefined, then?: (tx: CoreScope) => void) => {
     assert.ok(event);
     return db.engine.transact((tx) => {
       tx.keys().increment("done");
@@ -124,8 +124,8 @@ test("nack() and postpone() are part of the transaction, too", async (t) => {
   const inbox = await handed(db, "a", "b");
   const [a, b] = inbox.take();
   await db.engine.transact((tx) => {
-    tx.events.nack(a as Received, "busy", { delayMs: 10 });
-    tx.events.postpone(b as Received, 20);
+    tx.events.nack(a as ReceivedEvent, "busy", { delayMs: 10 });
+    tx.events.postpone(b as ReceivedEvent, 20);
   });
   await db.advance(9);
   assert.deepEqual(inbox.ids, []);
@@ -152,11 +152,11 @@ for (const attempt of [1, 2]) {
     await count(first, (tx) => again(tx, "first", 5000));
     await db.engine.transact((tx) => {
       again(tx, "then", 6000);
-      tx.events.ack(then as Received);
+      tx.events.ack(then as ReceivedEvent);
     });
     await db.engine.transact((tx) => {
       again(tx, "last", 7000);
-      tx.events.nack(last as Received);
+      tx.events.nack(last as ReceivedEvent);
     });
     await db.advance(4999);
     assert.deepEqual(inbox.ids, []);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seeds } from "../../../test/support/torture.ts";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
-import { watch } from "../../../test/support/private-watch.ts";
+import { watchWithoutGroup } from "../../../test/support/private-watch.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 
 test("every stored event is delivered once despite priorities, kills and retention", async (t) => {
@@ -24,12 +24,12 @@ test("every stored event is delivered once despite priorities, kills and retenti
       if (random.below(8) === 0) await db[random.below(2) === 0 ? "restart" : "kill"](10);
       if (random.below(8) === 0) await db.events.runRetention({ topic: "t" });
       const options = { ...asked, ...(resumeId === undefined ? {} : { resumeId }) };
-      const part = await watch(db, options, random.below(12));
+      const part = await watchWithoutGroup(db, options, random.below(12));
       got.push(...part.got);
       ({ resumeId } = part);
     }
     await db.advance(500);
-    got.push(...(await watch(db, { ...asked, resumeId: resumeId ?? "" })).got);
+    got.push(...(await watchWithoutGroup(db, { ...asked, resumeId: resumeId ?? "" })).got);
     assert.equal(new Set(got).size, got.length, `Twice with seed ${seed}`);
     assert.ok(got.length > 40, `${got.length} events with seed ${seed}`);
     const missed: string[] = [];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, hasCode, openTestShard, rowsOf } from "../../../test/support/test-shard.ts";
+import { bytes, hasCode, openTestShard, formatRows } from "../../../test/support/test-shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { RevocableTransaction } from "./lent-transaction.ts";
 
@@ -29,7 +29,7 @@ test("RevocableTransaction forwards every call until end(), and none afterwards"
     for (const step of steps) step(kept);
     kept.end();
   });
-  assert.equal(rowsOf(shard.durable), "a=1 b=2 d=1 e=5");
+  assert.equal(formatRows(shard.durable), "a=1 b=2 d=1 e=5");
   assert.deepEqual(hooks, ["ab", "applied", "durable"]);
   await shard.execute(() => {
     for (const step of steps) assert.throws(() => kept && step(kept), hasCode("CLOSED"));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, openTestShard, turn } from "../../../test/support/test-shard.ts";
+import { bytes, openTestShard, nextTick } from "../../../test/support/test-shard.ts";
 import { ZMapWatches } from "./zmap-watches.ts";
 
 test("ZMapWatches end with the first change of the value, whoever makes it", async () => {
@@ -15,16 +15,16 @@ test("ZMapWatches end with the first change of the value, whoever makes it", asy
   }
   await shard.execute((tx) => tx.put("a", bytes("1")));
   await shard.execute((tx) => tx.delete("c"));
-  await turn();
+  await nextTick();
   assert.deepEqual(seen, ["a", "a"]);
   assert.equal(watches.count, 2);
   const transaction = shard.begin();
   transaction.put("b", bytes("1"));
   await transaction.commit();
-  await turn();
+  await nextTick();
   assert.deepEqual(seen, ["a", "a", "b"]);
   await shard.close();
-  await turn();
+  await nextTick();
   assert.deepEqual(seen, ["a", "a", "b", "c closed"]);
 });
 

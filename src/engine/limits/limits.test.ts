@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { limitedEngine } from "../../../test/support/limited-engine.ts";
+import { openLimitsTestEngine } from "../../../test/support/limited-engine.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { userPrincipal } from "../series/access/series-principal.ts";
 import type { SubjectName } from "./limit-names.ts";
@@ -13,7 +13,7 @@ const annName: SubjectName = { kind: "users", name: "ann" };
 const team: SubjectName = { kind: "namespaces", name: "team" };
 
 async function setUp(t: TestContext) {
-  const { engine, time } = await limitedEngine();
+  const { engine, time } = await openLimitsTestEngine();
   t.after(() => engine.close());
   const { limits, users } = engine;
   const names = { isCommand: () => true, isCategory: () => true };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HeldClock } from "../../../test/support/limited-engine.ts";
+import { ManualMonotonicClock } from "../../../test/support/limited-engine.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { SeriesWriteService } from "../series/results/write-service.ts";
@@ -15,7 +15,7 @@ test("PointStorageMeter counts points before and after they are sealed, in steps
   const create = (name: string) => shard.execute((tx) => models.catalog.createDatabase(tx, name));
   const d = await create("d");
   const e = await create("e");
-  const time = new HeldClock();
+  const time = new ManualMonotonicClock();
   const points = new PointStorageMeter({ shard, clock: time });
   const measure = (): number => {
     let steps = 0;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { limitedEngine } from "../../../test/support/limited-engine.ts";
+import { openLimitsTestEngine } from "../../../test/support/limited-engine.ts";
 import { until } from "../../../test/support/until.ts";
 import type { LimitValues } from "./limit-names.ts";
 
@@ -9,7 +9,7 @@ const refused = { code: "LIMIT_EXCEEDED" };
 const kb = "x".repeat(1_000);
 
 async function setUp(t: TestContext) {
-  const { engine, time } = await limitedEngine();
+  const { engine, time } = await openLimitsTestEngine();
   t.after(() => engine.close());
   const { limits } = engine;
   await engine.namespaces.create("team.a");

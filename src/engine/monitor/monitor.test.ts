@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture, T0 } from "../../../test/support/engine-fixture.ts";
-import { oneOfEach } from "../../../test/support/events-in-states.ts";
+import { createEventInEachState } from "../../../test/support/events-in-states.ts";
 import type { Monitor } from "./monitor.ts";
 
 const topic = "t";
@@ -70,7 +70,7 @@ test("in a topic without groups, all fired events wait, except cancelled ones", 
 });
 
 test("the timeline has each event once", async (t) => {
-  const { db } = await oneOfEach(t);
+  const { db } = await createEventInEachState(t);
   const axis = { from: T0 - 1000, to: T0 + 199_000, bins: 2, scale: "linear", limit: 9 } as const;
   const { edges, topics } = await monitorOf(db).timeline(axis);
   assert.deepEqual(edges, [T0 - 1000, T0 + 99_000, T0 + 199_000]);

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ordered, publishKeyed } from "../../../test/support/ordered-group.ts";
-import { everybody, setUp } from "../../../test/support/webhook-fixture.ts";
+import { orderedLimits, publishKeyed } from "../../../test/support/ordered-group.ts";
+import { unrestrictedCaller, startWebhookFixture } from "../../../test/support/webhook-fixture.ts";
 
 test("an ordered webhook keeps its order, and 429 postpones only the key", async (t) => {
-  const { db, receiver, put } = await setUp(t);
-  await db.events.limitGroup("g", "t", ordered);
+  const { db, receiver, put } = await startWebhookFixture(t);
+  await db.events.limitGroup("g", "t", orderedLimits);
   await put();
   receiver.answers.push({ status: 429, retryAfter: "60" }, { status: 500 });
   await publishKeyed(db, "a1 a2 b1 b2");
@@ -16,7 +16,7 @@ test("an ordered webhook keeps its order, and 429 postpones only the key", async
 });
 
 test("410 stops a webhook until it is set again, and loses no event", async (t) => {
-  const { db, receiver, put, publish } = await setUp(t);
+  const { db, receiver, put, publish } = await startWebhookFixture(t);
   await put();
   receiver.answers.push({ status: 410 });
   await publish("a");
@@ -24,19 +24,25 @@ test("410 stops a webhook until it is set again, and loses no event", async (t) 
   db.engine.webhooks.start(receiver);
   await publish("b");
   assert.deepEqual(receiver.take(), ["a/1"]);
-  assert.match((await db.engine.webhooks.list(everybody))[0]?.status ?? "", /^stopped: .*410/);
+  assert.match(
+    (await db.engine.webhooks.list(unrestrictedCaller))[0]?.status ?? "",
+    /^stopped: .*410/,
+  );
   await put();
   await db.advance(100);
   assert.deepEqual(receiver.take(), ["a/1", "b/1"]);
 });
 
 test("custom headers are validated and sent, and their values are not shown", async (t) => {
-  const { db, receiver, put, publish } = await setUp(t);
+  const { db, receiver, put, publish } = await startWebhookFixture(t);
   const info = await put({ headers: { Authorization: "Bearer hush" } });
   await publish("a");
   assert.equal(receiver.posts[0]?.headers["authorization"], "Bearer hush");
   assert.deepEqual(info.headerNames, ["authorization"]);
-  assert.doesNotMatch(JSON.stringify([info, await db.engine.webhooks.list(everybody)]), /hush/);
+  assert.doesNotMatch(
+    JSON.stringify([info, await db.engine.webhooks.list(unrestrictedCaller)]),
+    /hush/,
+  );
   const wrong: Record<string, string>[] = [
     { Host: "hush" },
     { "Webhook-Id": "hush" },

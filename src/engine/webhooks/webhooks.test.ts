@@ -2,12 +2,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import {
-  caller,
-  failureOf,
+  exampleTraceContext,
+  spanErrorType,
   RecordedSpans,
   traceparentOf,
 } from "../../../test/support/recorded-spans.ts";
-import { everybody, name, Receiver, setUp, url } from "../../../test/support/webhook-fixture.ts";
+import {
+  unrestrictedCaller,
+  webhookName,
+  FakeWebhookReceiver,
+  startWebhookFixture,
+  url,
+} from "../../../test/support/webhook-fixture.ts";
 import { CronosError } from "../../base/errors.ts";
 import { signedHeaders } from "./signature.ts";
 
@@ -24,7 +30,7 @@ test("signatures are those of the example of Standard Webhooks", () => {
 });
 
 test("an event is posted when it is due, signed, and once", async (t) => {
-  const { db, receiver, put } = await setUp(t);
+  const { db, receiver, put } = await startWebhookFixture(t);
   const { secret = "" } = await put();
   const createdAt = db.now;
   const at = db.now + 5000;
@@ -34,7 +40,7 @@ test("an event is posted when it is due, signed, and once", async (t) => {
   await db.advance(1);
   const [{ body, headers } = assert.fail("Not posted")] = receiver.posts;
   const event = { id: "a", at, payloadBase64: "/w==", meta: { k: "v" }, createdAt, attempt: 1 };
-  assert.deepEqual(JSON.parse(body.toString()), { namespace: "global", ...name, ...event });
+  assert.deepEqual(JSON.parse(body.toString()), { namespace: "global", ...webhookName, ...event });
   const id = String(headers["webhook-id"]);
   assert.deepEqual(headers, signedHeaders({ id, now: at, body }, [secret]));
   await db.advance(3_600_000);
@@ -43,7 +49,7 @@ test("an event is posted when it is due, signed, and once", async (t) => {
 });
 
 test("failed posts are repeated with one id, and end as a dead letter", async (t) => {
-  const { db, receiver, put, publish } = await setUp(t);
+  const { db, receiver, put, publish } = await startWebhookFixture(t);
   await put();
   receiver.answers.push(
     { status: 429, retryAfter: "600" },
@@ -65,7 +71,7 @@ test("failed posts are repeated with one id, and end as a dead letter", async (t
 });
 
 test("after a kill, a webhook resends the post that had no response", async (t) => {
-  const { db, receiver, put, publish } = await setUp(t);
+  const { db, receiver, put, publish } = await startWebhookFixture(t);
   await put({ concurrency: 1 });
   await publish("a");
   receiver.answers.push("none");
@@ -79,7 +85,7 @@ test("after a kill, a webhook resends the post that had no response", async (t) 
 });
 
 test("an old secret signs for a day more", async (t) => {
-  const { db, receiver, put, publish } = await setUp(t);
+  const { db, receiver, put, publish } = await startWebhookFixture(t);
   await put();
   await put({ secret: `whsec_${"A".repeat(32)}` });
   await publish("a");
@@ -93,12 +99,12 @@ test("an old secret signs for a day more", async (t) => {
 });
 
 test("events wait while the host or the user is not allowed", async (t) => {
-  const { db, receiver, publish } = await setUp(t);
+  const { db, receiver, publish } = await startWebhookFixture(t);
   const { users, webhooks } = db.engine;
   const rules = (user: string, text: string) => users.change(user, text.split(" "), names);
   await rules("ann", "on >x +@all ~*");
-  await webhooks.put({ ...everybody, account: users.find("ann") }, name, { url });
-  const status = async (): Promise<unknown> => (await webhooks.list(everybody))[0]?.status;
+  await webhooks.put({ ...unrestrictedCaller, account: users.find("ann") }, webhookName, { url });
+  const status = async (): Promise<unknown> => (await webhooks.list(unrestrictedCaller))[0]?.status;
   await rules("ann", "resetkeys");
   await db.advance(100);
   await publish("a");
@@ -112,17 +118,17 @@ test("events wait while the host or the user is not allowed", async (t) => {
   assert.deepEqual([await status(), receiver.take()], ["running", ["a/1", "b/1"]]);
 
   await rules("bob", "on >x +@all %R~*");
-  const [seen] = await webhooks.list({ ...everybody, account: users.find("bob") });
+  const [seen] = await webhooks.list({ ...unrestrictedCaller, account: users.find("bob") });
   assert.equal(seen?.url, "https://a.example/…");
-  const [whole] = await webhooks.list(everybody);
+  const [whole] = await webhooks.list(unrestrictedCaller);
   assert.equal(whole?.url, "https://a.example/hook/7?token=[REDACTED]");
 });
 
 test("a webhook stops when it, its group or its topic is deleted", async (t) => {
-  const { db, receiver, put, publish } = await setUp(t);
+  const { db, receiver, put, publish } = await startWebhookFixture(t);
   const { webhooks } = db.engine;
   const ends = [
-    () => webhooks.delete(everybody, name),
+    () => webhooks.delete(unrestrictedCaller, webhookName),
     () => db.events.deleteGroup("g", "t"),
     () => db.events.deleteTopic("t"),
   ];
@@ -134,13 +140,13 @@ test("a webhook stops when it, its group or its topic is deleted", async (t) => 
     await db.advance(100);
     await db.events.createGroup("g", "t");
     await publish(`e${at}`);
-    assert.deepEqual([await webhooks.list(everybody), receiver.take()], [[], []]);
+    assert.deepEqual([await webhooks.list(unrestrictedCaller), receiver.take()], [[], []]);
   }
-  assert.equal(await webhooks.delete(everybody, name), false);
+  assert.equal(await webhooks.delete(unrestrictedCaller, webhookName), false);
 });
 
 test("an invalid request is rejected before a group is created", async (t) => {
-  const { db, put } = await setUp(t);
+  const { db, put } = await startWebhookFixture(t);
   await assert.rejects(put({ url: "a.example/x" }), /url.*begins with https:\/\//);
   await assert.rejects(put({ url: "ftp://a.example/x" }), { code: "INVALID_ARGUMENT" });
   await assert.rejects(put({ url: "https://b.example" }), { code: "PERMISSION_DENIED" });
@@ -149,9 +155,9 @@ test("an invalid request is rejected before a group is created", async (t) => {
 });
 
 test("a post carries its event's trace context if that is valid", async (t) => {
-  const { db, receiver, put } = await setUp(t);
+  const { db, receiver, put } = await startWebhookFixture(t);
   await put({ concurrency: 1 });
-  const { traceparent, tracestate } = caller;
+  const { traceparent, tracestate } = exampleTraceContext;
   await db.publish("a", db.now + 1, { meta: { traceparent, tracestate } });
   await db.publish("b", db.now + 2, { meta: { traceparent: "x\r\ny: z", tracestate } });
   await db.advance(100);
@@ -166,14 +172,14 @@ test("a post carries its event's trace context if that is valid", async (t) => {
 
 test("where the server traces, a post is a span of that trace", async (t) => {
   const spans = new RecordedSpans(t);
-  const { receiver, put, publish } = await setUp(t);
+  const { receiver, put, publish } = await startWebhookFixture(t);
   await put();
   receiver.answers.push({ status: 503 });
   await publish("a");
   const post = await spans.ended("POST");
   assert.match(spans.tree(await spans.ended("send t")), /process t\(.*POST/);
   assert.equal(receiver.posts[0]?.headers["traceparent"], traceparentOf(post));
-  assert.equal(failureOf(post), "503");
+  assert.equal(spanErrorType(post), "503");
   assert.doesNotMatch(spans.text, /token|hook/);
 });
 
@@ -181,9 +187,11 @@ test("the log names each webhook that is stopped, once", async (t) => {
   const lines: string[] = [];
   const { engine } = await memoryEngine(undefined, (line) => lines.push(line));
   t.after(() => engine.close());
-  const allow = (host: string) => engine.webhooks.start(Object.assign(new Receiver(), { host }));
+  const allow = (host: string) =>
+    engine.webhooks.start(Object.assign(new FakeWebhookReceiver(), { host }));
   allow("a.example");
-  for (const group of ["g", "h"]) await engine.webhooks.put(everybody, { ...name, group }, { url });
+  for (const group of ["g", "h"])
+    await engine.webhooks.put(unrestrictedCaller, { ...webhookName, group }, { url });
   const stopped = ["g", "h"].map((group) => {
     const title = `Webhook of group ${group} of t in namespace global`;
     return `${title} is stopped: a.example is not allowed`;

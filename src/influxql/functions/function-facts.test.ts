@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { contextOf, runQuery } from "../../../test/support/influxql/select-testing.ts";
-import { MemoryData } from "../../../test/support/influxql/memory-data.ts";
+import { testSelectContext, runQuery } from "../../../test/support/influxql/select-testing.ts";
+import { MemorySelectData } from "../../../test/support/influxql/memory-data.ts";
 import { functionNames } from "./function-facts.ts";
 
 /** The additional arguments of the functions that take more than one. */
@@ -15,10 +15,10 @@ const more: Readonly<Record<string, string>> = {
 };
 
 test("every function in the table can be used, and no other", async () => {
-  const data = new MemoryData();
+  const data = new MemorySelectData();
   data.addPolicy("db", "autogen");
   data.write("db", "autogen", "m v=1 1\nm v=2 2\nm v=4 3");
-  const context = contextOf(data);
+  const context = testSelectContext(data);
   for (const name of functionNames) {
     const isIndicator = /exponential|relative|kaufmans|chande/.test(name);
     const isForecast = name.startsWith("holt_winters");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openLibrary, quietly } from "../../../test/support/library-database.ts";
+import { openLibrary, ignoreFailures } from "../../../test/support/library-database.ts";
 import { defineWorkflow } from "./define-workflow.ts";
 import type { Flow } from "./flow-api.ts";
 import { stepKey } from "./flow.ts";
@@ -22,7 +22,7 @@ test("a mistake in a step's arguments fails the run, even if errors are caught",
   const db = await openLibrary(t);
   for (const [n, [mistake, message]] of mistakes.entries()) {
     const workflow = defineWorkflow(`${n}`, (flow) => mistake(flow).catch(nothing));
-    db.workflows.work(workflow, quietly);
+    db.workflows.work(workflow, ignoreFailures);
     await assert.rejects((await db.workflows.start(workflow, "a", undefined)).result(), message);
   }
 });

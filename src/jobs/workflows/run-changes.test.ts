@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { dayMs, openLibrary, quietly } from "../../../test/support/library-database.ts";
+import { dayMs, openLibrary, ignoreFailures } from "../../../test/support/library-database.ts";
 import { defineWorkflow } from "./define-workflow.ts";
 
 const child = defineWorkflow("child", (flow) => flow.waitFor("go"));
@@ -9,7 +9,7 @@ const parent = defineWorkflow("parent", (flow) => flow.child("c", child, undefin
 test("cancelling a run cancels its child, and cancelling a child fails its step", async (t) => {
   const { workflows, clock } = await openLibrary(t);
   workflows.work(child);
-  workflows.work(parent, quietly);
+  workflows.work(parent, ignoreFailures);
   const first = await workflows.start(parent, "a", undefined);
   const second = await workflows.start(parent, "b", undefined);
   await clock.advance(0);
@@ -64,8 +64,8 @@ test("one retry continues all failed children, and never starts one again", asyn
     },
     { retentionMs: 30 * dayMs },
   );
-  workflows.work(part, quietly);
-  workflows.work(all, quietly);
+  workflows.work(part, ignoreFailures);
+  workflows.work(all, ignoreFailures);
   for (const id of ["kept", "lost"]) await workflows.start(all, id, undefined);
   await clock.advance(10 * dayMs);
   isFixed = true;

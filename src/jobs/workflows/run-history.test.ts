@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { latch, openLibrary, quietly } from "../../../test/support/library-database.ts";
+import { latch, openLibrary, ignoreFailures } from "../../../test/support/library-database.ts";
 import { defineWorkflow } from "./define-workflow.ts";
 
 test("a worker that has lost its run cannot commit a step", async (t) => {
@@ -15,7 +15,7 @@ test("a worker that has lost its run cannot commit a step", async (t) => {
       await tx.keys().increment("paid", 1n);
     });
   });
-  const worker = db.workflows.work(workflow, { concurrency: 2, ...quietly });
+  const worker = db.workflows.work(workflow, { concurrency: 2, ...ignoreFailures });
   const handle = await db.workflows.start(workflow, "a", undefined);
   await entered.opened;
   await db.events.reschedule({ topic: "workflow.w", ids: ["a"] }, db.clock.now());
@@ -30,7 +30,7 @@ test("a step whose result would overfill the history fails", async (t) => {
   const workflow = defineWorkflow("w", async (flow) => {
     for (let n = 0; ; n++) await flow.step(`${n}`, () => "x".repeat(1_000_000));
   });
-  db.workflows.work(workflow, quietly);
+  db.workflows.work(workflow, ignoreFailures);
   const handle = await db.workflows.start(workflow, "a", undefined);
   await assert.rejects(handle.result(), /Step "4" failed: .* at most 4194304 bytes/);
 });

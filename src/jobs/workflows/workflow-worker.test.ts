@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { busyFor, dayMs, openLibrary, quietly } from "../../../test/support/library-database.ts";
+import {
+  busyFor,
+  dayMs,
+  openLibrary,
+  ignoreFailures,
+} from "../../../test/support/library-database.ts";
 import { PermanentError } from "../../base/permanent-error.ts";
 import { defineWorkflow } from "./define-workflow.ts";
 
@@ -19,7 +24,7 @@ test("a redrive repeats the failed steps, but not handled failures or sibling st
     await step("handled", 1).catch(() => {});
     await Promise.all([step("a", 1), step("b", 2), step("sibling", 3)]);
   });
-  db.workflows.work(workflow, quietly);
+  db.workflows.work(workflow, ignoreFailures);
   const handle = await db.workflows.start(workflow, "r", undefined);
   await db.clock.advance(10);
   await assert.rejects(handle.result(), { state: "failed" });
@@ -46,7 +51,7 @@ test("each event of a schedule starts a run", async (t) => {
 test("a run that is interrupted again and again fails", async (t) => {
   const db = await openLibrary(t);
   const workflow = defineWorkflow("w", (flow) => flow.step("hang", () => busyFor(db, dayMs)));
-  db.workflows.work(workflow, quietly);
+  db.workflows.work(workflow, ignoreFailures);
   const handle = await db.workflows.start(workflow, "a", undefined);
   for (let n = 0; n < 20; n++) {
     await db.clock.advance(1000);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { patient } from "../../../test/support/cluster-deadlines.ts";
+import { longTimeoutOptions } from "../../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../../test/support/nats-cluster.ts";
 import { NetworkLink } from "../../../test/support/network-link.ts";
 import { startBroker } from "../../../test/support/one-broker.ts";
@@ -41,9 +41,18 @@ test("connectNats() gives name and password to servers that ask for them", async
   const cluster = await NatsCluster.start(program, { access: { user: "me", password: "s@cret" } });
   t.after(() => cluster.stop());
   const [first = "", ...others] = cluster.addresses;
-  await assert.rejects(connectNats(cluster.addresses, patient), /Authorization Violation/);
-  await assert.rejects(connectNats([`nats://me:wrong@${first}`], patient), /Authorization/);
-  const connection = await connectNats([...others, `nats://me:s%40cret@${first}`], patient);
+  await assert.rejects(
+    connectNats(cluster.addresses, longTimeoutOptions),
+    /Authorization Violation/,
+  );
+  await assert.rejects(
+    connectNats([`nats://me:wrong@${first}`], longTimeoutOptions),
+    /Authorization/,
+  );
+  const connection = await connectNats(
+    [...others, `nats://me:s%40cret@${first}`],
+    longTimeoutOptions,
+  );
   await connection.flush();
   await connection.close();
 });
@@ -59,7 +68,7 @@ test("connectNats() can later use the servers that were down at its start", asyn
   for (const link of links) link.state = "refused";
   const servers = [address, ...links.map((link) => link.address)];
   const preference = { next: undefined as string | undefined };
-  const connection = await connectNats(servers, patient, preference);
+  const connection = await connectNats(servers, longTimeoutOptions, preference);
   t.after(() => connection.close());
   assert.deepEqual(
     connection

@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { languageCases, showing } from "../../../test/support/lua-cases.ts";
-import { lua } from "../../../test/support/run-lua.ts";
+import { languageCases, withPrintedResults } from "../../../test/support/lua-cases.ts";
+import { evalLua } from "../../../test/support/run-lua.ts";
 import { LimitExceeded } from "../runtime/meter.ts";
 import { LuaError } from "../runtime/state.ts";
 
 test("compile() follows Lua 5.1", () => {
-  for (const [source, shown] of languageCases) assert.equal(lua(showing(source)), shown, source);
+  for (const [source, shown] of languageCases)
+    assert.equal(evalLua(withPrintedResults(source)), shown, source);
 });
 
 test("compile() shares a function between runs only if no script can observe it", () => {
@@ -23,13 +24,13 @@ test("compile() shares a function between runs only if no script can observe it"
     "local function f() return 1 end local function g() return f() end " +
       "local function f() return 2 end return f() + g() == 3",
   ];
-  for (const source of sources) assert.equal(lua(source), true, source);
+  for (const source of sources) assert.equal(evalLua(source), true, source);
 });
 
 test("compile() rejects source that is nested too deeply", () => {
   for (const expression of ["(".repeat(30_000), `1${"+1".repeat(2_000)}`]) {
     const value = "user_script:1: chunk has too many syntax levels";
-    assert.throws(() => lua(`return ${expression}`), { value });
+    assert.throws(() => evalLua(`return ${expression}`), { value });
   }
 });
 
@@ -39,7 +40,7 @@ test("compile() runs damaged source or throws a Lua error", () => {
   fc.assert(
     fc.property(sources, fc.nat(80), fc.nat(4), insertions, (source, at, removed, inserted) => {
       try {
-        lua(source.slice(0, at) + inserted + source.slice(at + removed), { steps: 20_000 });
+        evalLua(source.slice(0, at) + inserted + source.slice(at + removed), { steps: 20_000 });
       } catch (error) {
         assert.ok(error instanceof LuaError || error instanceof LimitExceeded, String(error));
       }

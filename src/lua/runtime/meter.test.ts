@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { lua } from "../../../test/support/run-lua.ts";
+import { evalLua } from "../../../test/support/run-lua.ts";
 
 const wide = "local t = {} for i = 1, 15 do t = {t, t, t, t, t} end";
 
@@ -26,18 +26,18 @@ test("every kind of work meets a limit, which pcall and xpcall do not catch", ()
   for (const [limit, body] of cases) {
     const source = `xpcall(function() pcall(function() ${body} end) end, type)`;
     const limits = limit === "memoryBytes" ? { memoryBytes: 1e6 } : { steps: 5e5 };
-    assert.throws(() => lua(source, limits), { limit }, body);
+    assert.throws(() => evalLua(source, limits), { limit }, body);
   }
 });
 
 test("a run ends at its deadline", () => {
   let now = 0;
   const monotonicMs = (): number => (now += 400);
-  assert.throws(() => lua("while true do end", { monotonicMs }), { limit: "timeMs" });
+  assert.throws(() => evalLua("while true do end", { monotonicMs }), { limit: "timeMs" });
 });
 
 test("collected garbage does not count as memory, and a caught error restores the call depth", () => {
   const appending = "local s = '' for i = 1, 5000 do s = s .. 'a' end return #s";
-  assert.equal(lua(appending, { memoryBytes: 1e6, heapBytes: () => 0 }), 5_000);
-  assert.equal(lua("for i = 1, 300 do pcall(function() error() end) end return 1"), 1);
+  assert.equal(evalLua(appending, { memoryBytes: 1e6, heapBytes: () => 0 }), 5_000);
+  assert.equal(evalLua("for i = 1, 300 do pcall(function() error() end) end return 1"), 1);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkDocumentRows } from "../../../test/support/document-rows.ts";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
 import { BucketWriter, documentAt, idKeyOf, withIdFirst } from "./bucket-writer.ts";
@@ -38,11 +38,11 @@ test("a writer maintains index entries, statistics and the planner's multikey fl
   const one = { _id: 1, a: 1 };
   const two = { _id: 2, a: 2 };
   const long = { _id: "x".repeat(2_000) };
-  write((writer) => [one, two, long].forEach((each) => writer.insert(encoded(each))));
+  write((writer) => [one, two, long].forEach((each) => writer.insert(encodeObject(each))));
   write((writer) => {
-    writer.replace(encoded(one), encoded({ _id: 1, a: [5, 6] }));
-    writer.replace(encoded(two), encoded({ _id: 2, a: "y".repeat(2_000) }));
-    writer.delete(encoded(long));
+    writer.replace(encodeObject(one), encodeObject({ _id: 1, a: [5, 6] }));
+    writer.replace(encodeObject(two), encodeObject({ _id: 2, a: "y".repeat(2_000) }));
+    writer.delete(encodeObject(long));
   });
   checkDocumentRows(shard.tip);
   const bucket = catalog.find(shard.tip, 0, "b") ?? assert.fail();
@@ -50,20 +50,21 @@ test("a writer maintains index entries, statistics and the planner's multikey fl
   assert.deepEqual([bucket.hasLongIds, index?.hasLongKeys], [true, true]);
   const kinds = written.map(({ kind }) => kind);
   assert.deepEqual(kinds, ["insert", "insert", "insert", "replace", "replace", "delete"]);
-  const stored = encoded({ _id: 1, a: [5, 6] });
-  assert.deepEqual(documentAt(shard.tip, bucket.id, idKeyOf(encoded(one))), stored);
+  const stored = encodeObject({ _id: 1, a: [5, 6] });
+  assert.deepEqual(documentAt(shard.tip, bucket.id, idKeyOf(encodeObject(one))), stored);
   await shard.close();
 });
 
 test("a writer rejects duplicate keys and reports their values", async () => {
   const { shard, write } = await fixture();
-  write((writer) => writer.insert(encoded({ _id: 1, a: [1, 2] })));
-  const insert = (fields: object) => () => write((writer) => writer.insert(encoded({ ...fields })));
+  write((writer) => writer.insert(encodeObject({ _id: 1, a: [1, 2] })));
+  const insert = (fields: object) => () =>
+    write((writer) => writer.insert(encodeObject({ ...fields })));
   assert.throws(insert({ _id: 1 }), /index: _id_ dup key: \{ _id: 1 \}/);
   assert.throws(insert({ _id: 2, a: [7, 2] }), /index: a_1 dup key: \{ a: 2 \}/);
   assert.throws(insert({ _id: 2, a: "x".repeat(17 * 1024 * 1024) }), /too large/);
   const change = (writer: BucketWriter) => {
-    writer.replace(encoded({ _id: 1, a: [1, 2] }), encoded({ _id: 1, a: [2, 3] }));
+    writer.replace(encodeObject({ _id: 1, a: [1, 2] }), encodeObject({ _id: 1, a: [2, 3] }));
   };
   write(change);
   checkDocumentRows(shard.tip);
@@ -72,10 +73,10 @@ test("a writer rejects duplicate keys and reports their values", async () => {
 
 test("withIdFirst() puts the _id first and rejects invalid ids", () => {
   const newId = () => 9;
-  assert.deepEqual(withIdFirst(encoded({ a: 1 }), newId), encoded({ _id: 9, a: 1 }));
-  const moved = withIdFirst(encoded({ a: 1, _id: 2, b: 3 }), newId);
-  assert.deepEqual(moved, encoded({ _id: 2, a: 1, b: 3 }));
+  assert.deepEqual(withIdFirst(encodeObject({ a: 1 }), newId), encodeObject({ _id: 9, a: 1 }));
+  const moved = withIdFirst(encodeObject({ a: 1, _id: 2, b: 3 }), newId);
+  assert.deepEqual(moved, encodeObject({ _id: 2, a: 1, b: 3 }));
   const isBad = (code: number) => (error: unknown) => mongoCodeOf(error) === code;
-  assert.throws(() => withIdFirst(encoded({ _id: [1] }), newId), isBad(53));
-  assert.throws(() => withIdFirst(encoded({ _id: { $a: 1 } }), newId), isBad(52));
+  assert.throws(() => withIdFirst(encodeObject({ _id: [1] }), newId), isBad(53));
+  assert.throws(() => withIdFirst(encodeObject({ _id: { $a: 1 } }), newId), isBad(52));
 });

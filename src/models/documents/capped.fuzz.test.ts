@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import { resultsWithoutPauses } from "../../mql/steps.ts";
@@ -42,7 +42,7 @@ const cases = fc.record({
 
 test("a capped bucket has the newest documents that fit, in the order of insertion", async () => {
   const property = fc.asyncProperty(cases, async ({ limits, old, operations }) => {
-    const list = old.toSorted((a, b) => a._id - b._id).map((each) => encoded({ ...each }));
+    const list = old.toSorted((a, b) => a._id - b._id).map((each) => encodeObject({ ...each }));
     const { shard, catalog, capped, write } = await fixture(limits, list);
     const bytes = (): number => list.reduce((sum, { length }) => sum + length, 0);
     const isOver = (): boolean => list.length > (limits.max || Infinity) || bytes() > limits.size;
@@ -57,7 +57,8 @@ test("a capped bucket has the newest documents that fit, in the order of inserti
     };
     for (const operation of operations) {
       write((writer) => {
-        for (const each of operation) apply(writer, encoded({ ...each.document }), each.isDelete);
+        for (const each of operation)
+          apply(writer, encodeObject({ ...each.document }), each.isDelete);
       });
       const ids = (reverse: boolean) => {
         return [...resultsWithoutPauses(idsInInsertionOrder(shard.tip, capped.id, reverse))];
@@ -82,10 +83,10 @@ test("a capped bucket has the newest documents that fit, in the order of inserti
 });
 
 test("a bucket far above its limit shrinks in operations of bounded size", async () => {
-  const old = Array.from({ length: EXTRA_REMOVALS_MAX + 10 }, (_, _id) => encoded({ _id }));
+  const old = Array.from({ length: EXTRA_REMOVALS_MAX + 10 }, (_, _id) => encodeObject({ _id }));
   const { shard, capped, write } = await fixture({ size: 1e6, max: 2 }, old);
   const counts = [-1, -2].map((_id) => {
-    write((writer) => writer.insert(encoded({ _id })));
+    write((writer) => writer.insert(encodeObject({ _id })));
     return readBucketTotals(shard.tip, capped.id).documents;
   });
   assert.deepEqual(counts, [10, 2]);

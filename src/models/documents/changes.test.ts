@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { appendChanges, changesFrom } from "./changes.ts";
 
@@ -13,8 +13,8 @@ test("changes are read back unchanged and numbered in order", async () => {
     removedFields: ["b"],
     truncatedArrays: [{ field: "c", newSize: 2 }],
   };
-  const before = encoded({ _id: 1 });
-  const after = encoded({ _id: 1, a: 1 });
+  const before = encodeObject({ _id: 1 });
+  const after = encodeObject({ _id: 1, a: 1 });
   const update = { kind: "update", ...place, id: 1, before, after, description } as const;
   const rename = { kind: "rename", ...place, to: { namespace: "n", bucket: "c" } } as const;
   shard.run((tx) => appendChanges(tx, [update, rename]));

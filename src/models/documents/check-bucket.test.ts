@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { BucketWriter } from "./bucket-writer.ts";
 import { withIndex } from "./bucket.ts";
@@ -22,7 +22,7 @@ test("checkBucket() reports missing and extra index entries and wrong statistics
     }
     catalog.save(tx, bucket);
     const writer = new BucketWriter({ tx, catalog, bucket, fullName: "global.b" });
-    for (let at = 0; at < 100; at++) writer.insert(encoded({ _id: at, a: at, b: [at, -at] }));
+    for (let at = 0; at < 100; at++) writer.insert(encodeObject({ _id: at, a: at, b: [at, -at] }));
     writer.finish();
   });
   const { found, figures, indexes } = check();

@@ -1,6 +1,6 @@
 import { test } from "node:test";
 import { checkDocumentRows } from "../../../test/support/document-rows.ts";
-import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
+import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { until } from "../../../test/support/until.ts";
@@ -10,7 +10,7 @@ import { indexBuildPosition } from "./rebuilt-index.ts";
 test("a batch does not add the entries of documents that changed after it read them", async () => {
   const database = await documentsDatabase(new TickingClock());
   const { engine, documents, session, insert, update, remove } = database;
-  await insert(...numbered(1_000, (a) => ({ a })));
+  await insert(...numberedDocuments(1_000, (a) => ({ a })));
   const building = documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   const isAhead = (): boolean => {
     const [index] = documents.listIndexes(session.context, "b");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { missingValueKey, orderedKey } from "../../bson/ordered-key.ts";
 import { undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -53,31 +53,31 @@ test("a document has a key for each element of an array", () => {
     [{ "a.b": 1, "a.c": 1 }, { a: [{ b: 1, c: 2 }, { b: 3 }] }, [keyOf(1, 2), keyOf(3, undefined)]],
   ];
   for (const [key, document, expected] of cases) {
-    assert.deepEqual(rulesOf(key).keysOf(encoded({ ...document })).keys, expected);
+    assert.deepEqual(rulesOf(key).keysOf(encodeObject({ ...document })).keys, expected);
   }
 });
 
 test("parallel arrays are rejected", () => {
   const { finder } = rulesOf({ a: 1, b: 1 });
   const isParallel = (error: unknown): boolean => mongoCodeOf(error) === 171;
-  assert.throws(() => finder.keysOf(encoded({ a: [1], b: [2] })), isParallel);
-  assert.deepEqual(finder.keysOf(encoded({ a: 1, b: [2] })).multikey, [0, 1]);
+  assert.throws(() => finder.keysOf(encodeObject({ a: [1], b: [2] })), isParallel);
+  assert.deepEqual(finder.keysOf(encodeObject({ a: 1, b: [2] })).multikey, [0, 1]);
 });
 
 test("sparse and partial indexes exclude documents, and array elements that lack the field", () => {
   const sparse = rulesOf({ "a.b": 1 }, { isSparse: true });
-  const keysOf = (fields: object) => sparse.keysOf(encoded({ ...fields })).keys;
+  const keysOf = (fields: object) => sparse.keysOf(encodeObject({ ...fields })).keys;
   assert.deepEqual(keysOf({ c: 1 }), []);
   assert.deepEqual(keysOf({ a: { b: null } }), [keyOf(null)]);
   assert.deepEqual(keysOf({ a: [{ c: 1 }] }), []);
   assert.deepEqual(keysOf({ a: [{ b: 1 }, { c: 1 }] }), [keyOf(1)]);
   const partial = rulesOf({ a: 1 }, { partialFilter: documentOf({ a: { $gt: 5 } }) });
-  assert.deepEqual(partial.keysOf(encoded({ a: 5 })).keys, []);
-  assert.deepEqual(partial.keysOf(encoded({ a: 6 })).keys, [keyOf(6)]);
+  assert.deepEqual(partial.keysOf(encodeObject({ a: 5 })).keys, []);
+  assert.deepEqual(partial.keysOf(encodeObject({ a: 6 })).keys, [keyOf(6)]);
 });
 
 test("a typed index accepts only its type, narrower numeric types and null", () => {
   const { finder } = rulesOf({ a: 1 }, { types: [0x12] });
-  for (const a of [1, 5n, null]) assert.equal(finder.keysOf(encoded({ a })).keys.length, 1);
-  assert.throws(() => finder.keysOf(encoded({ a: "x" })), /field a has the type string/);
+  for (const a of [1, 5n, null]) assert.equal(finder.keysOf(encodeObject({ a })).keys.length, 1);
+  assert.throws(() => finder.keysOf(encodeObject({ a: "x" })), /field a has the type string/);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encoded } from "../../../test/support/documents-fixture.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { readDocument } from "../../bson/read.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import {
@@ -19,7 +19,7 @@ test("decodePlacement() returns what was stored, with a move in progress", () =>
 
 test("shardOfDocument() does not read the shard key if the bucket is on one shard", () => {
   const key = hashedKeyPattern(["a"]);
-  const document = encoded({ a: [1] });
+  const document = encodeObject({ a: [1] });
   assert.equal(shardOfDocument({ shards: [2], key }, document), 2);
   assert.throws(() => shardOfDocument({ shards: [1, 2], key }, document), /is an array/);
 });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { numbered } from "../../../test/support/documents-database.ts";
-import { allOf, documentOf, encoded } from "../../../test/support/documents-fixture.ts";
-import { plannedBucket } from "../../../test/support/planned-bucket.ts";
+import { numberedDocuments } from "../../../test/support/documents-database.ts";
+import { drainCursor, documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import { openPlannerFixture } from "../../../test/support/planned-bucket.ts";
 
 const expression = { a: 1, $expr: { $gt: ["$n", 5] } };
 
@@ -21,14 +21,17 @@ const cases = [
 
 test("a write conflicts with a query only if it can change the result", async (t) => {
   for (const [kind, filter, $set, expected] of cases) {
-    const rows = numbered(3, (id) => ({ a: id, n: 0 }));
-    const { engine, documents, update } = await plannedBucket(t, [{ a: 1 }], rows);
+    const rows = numberedDocuments(3, (id) => ({ a: id, n: 0 }));
+    const { engine, documents, update } = await openPlannerFixture(t, [{ a: 1 }], rows);
     const inside = engine.openSession();
     await inside.begin();
-    await documents.insert(inside.context, { bucket: "b", documents: [encoded({ _id: 9, a: 9 })] });
+    await documents.insert(inside.context, {
+      bucket: "b",
+      documents: [encodeObject({ _id: 9, a: 9 })],
+    });
     const request = { bucket: "b", filter: documentOf(filter) };
     if (kind === "count") await documents.count(inside.context, request);
-    else await allOf(await documents.find(inside.context, request));
+    else await drainCursor(await documents.find(inside.context, request));
     await update({ _id: 0 }, { $set });
     const committed = inside.commit(inside.transaction ?? assert.fail());
     const outcome = await committed.then(
@@ -40,12 +43,16 @@ test("a write conflicts with a query only if it can change the result", async (t
 });
 
 test("multikey flags that two transactions set on different indexes are both kept", async (t) => {
-  const { engine, documents, session, ids } = await plannedBucket(t, [{ a: 1 }, { b: 1 }], [{}]);
+  const { engine, documents, session, ids } = await openPlannerFixture(
+    t,
+    [{ a: 1 }, { b: 1 }],
+    [{}],
+  );
   const writers = [engine.openSession(), engine.openSession()];
   for (const [_id, writer] of writers.entries()) {
     await writer.begin();
     const row = { _id, [_id === 0 ? "a" : "b"]: [1, 9] };
-    await documents.insert(writer.context, { bucket: "b", documents: [encoded(row)] });
+    await documents.insert(writer.context, { bucket: "b", documents: [encodeObject(row)] });
   }
   for (const writer of writers) await writer.commit(writer.transaction ?? assert.fail());
   await session.settled();

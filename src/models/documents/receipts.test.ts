@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isCode } from "../../../test/support/documents-database.ts";
-import { encoded } from "../../../test/support/documents-fixture.ts";
+import { hasMongoCode } from "../../../test/support/documents-database.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import {
   dropReceipts,
@@ -18,11 +18,11 @@ import {
 
 const session = receiptSessionKey("s");
 const name = { session, number: 5n, statement: 0 };
-const of = encoded({ _id: "ann", a: 1 });
+const of = encodeObject({ _id: "ann", a: 1 });
 
 test("a receipt returns the outcome to a retry with the same command number", async () => {
   const { shard } = await openTestShard();
-  const answer = encoded({ a: 1 });
+  const answer = encodeObject({ a: 1 });
   for (const given of [undefined, null, answer]) {
     shard.run((tx) => putWriteReceipt(tx, name, { kind: "update", of, answer: given }));
     const found = findReceipt(shard.tip, name);
@@ -30,19 +30,19 @@ test("a receipt returns the outcome to a retry with the same command number", as
   }
   assert.equal(findReceipt(shard.tip, { ...name, number: 6n }), undefined);
   assert.equal(findReceipt(shard.tip, { ...name, statement: 1 }), undefined);
-  assert.throws(() => findReceipt(shard.tip, { ...name, number: 4n }), isCode(225));
+  assert.throws(() => findReceipt(shard.tip, { ...name, number: 4n }), hasMongoCode(225));
   await shard.close();
 });
 
 test("a reply document that does not fit in the operation is stored in a separate row", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 64 * 1024 * 1024 });
-  const answer = encoded({ _id: "ann", text: "x".repeat(16_000_000) });
+  const answer = encodeObject({ _id: "ann", text: "x".repeat(16_000_000) });
   const isWhole = shard.run((tx) => {
     tx.put("other", Buffer.alloc(20_000_000));
     return putWriteReceipt(tx, name, { kind: "delete", of, answer });
   });
   assert.equal(isWhole, false);
-  assert.throws(() => findReceipt(shard.tip, name), isCode(217));
+  assert.throws(() => findReceipt(shard.tip, name), hasMongoCode(217));
   shard.run((tx) => putReceiptDocument(tx, name, answer));
   assert.ok(findReceipt(shard.tip, name)?.answer?.equals(answer));
   await shard.close();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encoded } from "../../../test/support/documents-fixture.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { encodeWatchedScope } from "./change-scope.ts";
 import {
   RECENT_CHANGES_MAX,
@@ -15,7 +15,7 @@ for (const size of [0, 1000, RING_BYTES / 7]) {
   test(`RecentChanges retains every change newer than the last lost change (${size} bytes each)`, () => {
     const recent = new RecentChanges();
     const count = size > 1000 ? 30 : 2 * RECENT_CHANGES_MAX + 3;
-    const documentAt = (_id: number) => encoded({ _id, text: `${_id % 10}`.repeat(size) });
+    const documentAt = (_id: number) => encodeObject({ _id, text: `${_id % 10}`.repeat(size) });
     for (let time = 0; time < count; time++) {
       const writes = new UnwatchedWrites();
       writes.add({ kind: "insert", before: undefined, after: documentAt(time) });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, plain } from "../../../test/support/documents-fixture.ts";
+import { documentOf, toPlain } from "../../../test/support/documents-fixture.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
 import { checkTextIndex, normalizeIndexDefinition } from "./text-definition.ts";
 
@@ -10,8 +10,8 @@ test("normalizeIndexDefinition() moves the fields of a text index into its weigh
     key: documentOf({ a: 1, title: "text", body: "text" }),
     others,
   });
-  assert.deepEqual(plain(key), { a: 1, _fts: "text", _ftsx: 1 });
-  assert.deepEqual(plain(options), {
+  assert.deepEqual(toPlain(key), { a: 1, _fts: "text", _ftsx: 1 });
+  assert.deepEqual(toPlain(options), {
     weights: { body: 1, more: 2, title: 10 },
     default_language: "none",
     language_override: "language",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { quiet } from "../../../test/support/engine-fixture.ts";
+import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../test/support/model-inbox.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
@@ -17,12 +17,12 @@ async function opened(t: TestContext) {
   const publish = async (id: string, delayMs = 0): Promise<number> => {
     const at = clock.now() + delayMs;
     const [place] = await events.publish([{ topic: "t", id, at, payload: "p" }]);
-    await quiet();
+    await waitForIdle();
     return place?.offset ?? -1;
   };
   const pass = async (ms: number): Promise<void> => {
     await clock.advance(ms);
-    await quiet();
+    await waitForIdle();
   };
   return { model, shard, log, publish, pass };
 }
@@ -85,7 +85,7 @@ test("seek() revokes open deliveries and redelivers their events as first attemp
   await model.responses.settle(inbox.idOf(0), { ok: true });
   assert.equal(inbox.take(), "a@1 b@1");
   await model.consumers.seek(member.group, undefined, "earliest");
-  await quiet();
+  await waitForIdle();
   assert.equal(inbox.take(), "a@1 b@1");
   await assert.rejects(model.responses.settle(inbox.idOf(1), { ok: true }), hasCode("NOT_FOUND"));
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { Double } from "../../bson/types.ts";
 import { compileFilter } from "../filter/compile-filter.ts";
 import { makeCollation } from "../make-collation.ts";
@@ -31,7 +31,7 @@ test("a document that matches is in one of the filter's slots", () => {
     fc.property(filters, fc.constantFrom(undefined, caseless), (given, collation) => {
       const { node, matches } = compileFilter(documentOf(given), { now: 0, collation });
       const slots = key.slotsOf(node, collation);
-      const matching = rows.map(encoded).filter((row) => matches(row));
+      const matching = rows.map(encodeObject).filter((row) => matches(row));
       return matching.every((row) => slots?.has(key.slotOf(row)) !== false);
     }),
   );
@@ -48,14 +48,14 @@ test("only a filter on the whole shard key is routed to specific slots", () => {
 
 test("consecutive ids are spread evenly", () => {
   const byId = keyOf({ _id: 1 });
-  const slots = Array.from({ length: 1000 }, (_, _id) => byId.slotOf(encoded({ _id })));
+  const slots = Array.from({ length: 1000 }, (_, _id) => byId.slotOf(encodeObject({ _id })));
   const quarters = [0, 1, 2, 3].map((n) => slots.filter((slot) => slot >> 12 === n).length);
   assert.ok(Math.min(...quarters) > 220, String(quarters));
 });
 
 test("bad keys, arrays and unique indexes on other fields are refused", () => {
   for (const spec of [{}, { a: -1 }]) assert.throws(() => keyOf(spec), /Invalid shard key/);
-  assert.throws(() => key.slotOf(encoded({ a: 1, b: [{ c: 1 }] })), /Field b is an array/);
+  assert.throws(() => key.slotOf(encodeObject({ a: 1, b: [{ c: 1 }] })), /Field b is an array/);
   key.checkUnique({ key: documentOf({ a: -1, "b.c": 1, d: 1 }) });
   const other = { key: documentOf({ a: 1, d: 1 }) };
   assert.throws(() => key.checkUnique(other), /must begin with the shard key/);

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { dividedQueries } from "../../../test/support/divided-queries.ts";
+import { dividedQueryChecker } from "../../../test/support/divided-queries.ts";
 
 const byId = { $sort: { _id: 1 } };
 const totals = { n: { $sum: "$n" }, mean: { $avg: "$n" }, a: { $count: {} } };
 const extremes = { n: { $min: "$n" }, a: { $max: "$tags" }, none: { $avg: "$none" } };
 
 test("random pipelines give the same documents in the same order", async (t) => {
-  const compare = await dividedQueries(t);
+  const compare = await dividedQueryChecker(t);
   const steps = fc.constantFrom<object[]>(
     [{ $match: { a: { $gt: 0 } } }],
     [{ $match: { tags: "y" } }],
@@ -31,7 +31,7 @@ test("random pipelines give the same documents in the same order", async (t) => 
 });
 
 test("filters, limits and groups reduce what the shards send", async (t) => {
-  const compare = await dividedQueries(t);
+  const compare = await dividedQueryChecker(t);
   assert.equal(await compare([{ $group: { _id: "$a", ...totals } }, byId]), 12);
   assert.equal(await compare([{ $unwind: "$tags" }, { $count: "n" }]), 3);
   assert.equal(await compare([{ $unwind: "$tags" }, { $match: { tags: "x" } }]), 10);
@@ -39,7 +39,7 @@ test("filters, limits and groups reduce what the shards send", async (t) => {
 });
 
 test("searches keep their order and their scores", async (t) => {
-  const compare = await dividedQueries(t);
+  const compare = await dividedQueryChecker(t);
   const filter = { $text: { $search: "red" } };
   const score = { s: { $meta: "textScore" } };
   const vectors = { index: "v", path: "place", queryVector: [9.3, 0], limit: 4 };

@@ -6,7 +6,7 @@ import { printExtendedValue } from "../../bson/extended-json.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { bsonDocuments, bsonValues } from "../../../test/support/bson-values.ts";
-import { expressionDocuments, expressionsOf } from "../../../test/support/expression-shapes.ts";
+import { expressionDocuments, randomExpressions } from "../../../test/support/expression-shapes.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mongoCodeOf } from "../mql-error.ts";
 import { compileExpression } from "./compile-expression.ts";
@@ -34,7 +34,7 @@ function resultOf(expression: BsonValue, document: MqlDocument): string {
 
 test("expressions finish quickly and give the same result for decoded and encoded documents", () => {
   fc.assert(
-    fc.property(expressionsOf(), expressionDocuments, (expression, document) => {
+    fc.property(randomExpressions(), expressionDocuments, (expression, document) => {
       const start = performance.now();
       const result = resultOf(expression, document);
       assert.equal(resultOf(expression, encodeDocument(document)), result);

@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { checkCases } from "../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../test/support/pipeline-cases.ts";
 import { TextIndex } from "../filter/text/text-index.ts";
 
 const searchIndexes = { text: new TextIndex({ weights: [["t", 1]] }) };
@@ -10,7 +10,7 @@ test("$meta is available inside $facet, and leaves no field in the results", () 
     "t":"tea"}]`;
   const score = `{"$meta":"textScore"}`;
   const isBetter = `{"$gt":[${score},0.8]}`;
-  checkCases(
+  checkPipelineCases(
     [
       [
         `[${text},{"$facet":{"a":[{"$sort":{"s":${score}}},{"$project":{"b":${isBetter}}}],

@@ -1,6 +1,6 @@
 import { test } from "node:test";
 import { makeCollation } from "../make-collation.ts";
-import { checkCases } from "../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../test/support/pipeline-cases.ts";
 
 test("all stages compare texts by the collation of the pipeline", () => {
   const collation = makeCollation(
@@ -10,7 +10,7 @@ test("all stages compare texts by the collation of the pipeline", () => {
     ]),
   );
   const documents = `[{"_id":1,"a":"x"},{"_id":2,"a":"X"},{"_id":3,"a":"y"}]`;
-  checkCases(
+  checkPipelineCases(
     [
       [
         `[{"$group":{"_id":"$a","n":{"$sum":1}}}]`,

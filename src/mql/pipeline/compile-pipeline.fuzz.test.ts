@@ -5,9 +5,9 @@ import { printExtendedValue } from "../../bson/extended-json.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import {
-  runApart,
+  runStagesSeparately,
   runPipeline,
-  sourcesOf,
+  pipelineSourcesOf,
   testContext,
 } from "../../../test/support/pipeline-cases.ts";
 
@@ -86,11 +86,11 @@ const other = `[{"_id":1,"a":1,"b":[1,2]},{"_id":2,"a":null,"c":{"b":1}},{"_id":
   "c":[{"b":2}]}]`;
 
 test("a pipeline gives the same results as running its stages one at a time", () => {
-  const run = { sources: sourcesOf({ other }), context: testContext };
+  const run = { sources: pipelineSourcesOf({ other }), context: testContext };
   fc.assert(
     fc.property(documents, fc.array(stages, { minLength: 1, maxLength: 6 }), (given, pipeline) => {
       const whole = runPipeline(pipeline, given.map(encodeDocument), run);
-      const apart = runApart(pipeline, given, run);
+      const apart = runStagesSeparately(pipeline, given, run);
       assert.equal(printed(whole), printed(apart));
     }),
     { numRuns: 2_000 },

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedJson, printExtendedValue } from "../../bson/extended-json.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
-import { checkCases, testContext } from "../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases, testContext } from "../../../test/support/pipeline-cases.ts";
 import { compilePipeline } from "./compile-pipeline.ts";
 
 /**
@@ -72,7 +72,7 @@ test("compilePipeline() limits the nesting depth of pipelines", () => {
   let pipeline = "[]";
   for (let depth = 0; depth < 21; depth++)
     pipeline = `[{"$unionWith":{"coll":"a","pipeline":${pipeline}}}]`;
-  checkCases([
+  checkPipelineCases([
     [pipeline, "[]", "285 Maximum number of nested sub-pipelines exceeded. Limit is 20"],
   ]);
 });
@@ -82,7 +82,7 @@ test("compilePipeline() bounds the size of results", () => {
   const documents = `[${Array(9)
     .fill(`{"t":"${"x".repeat(1024 * 1024)}"}`)
     .join()}]`;
-  checkCases(
+  checkPipelineCases(
     [
       [
         `[${push}]`,

@@ -5,7 +5,7 @@ import type { BsonArray } from "../../bson/types.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import { toDecoded } from "../mql-document.ts";
 import { resultsWithoutPauses } from "../steps.ts";
-import { sourcesOf, testContext } from "../../../test/support/pipeline-cases.ts";
+import { pipelineSourcesOf, testContext } from "../../../test/support/pipeline-cases.ts";
 import { compilePipeline } from "./compile-pipeline.ts";
 import { InnerPipeline } from "./inner-pipeline.ts";
 
@@ -16,7 +16,7 @@ function inner(pipeline: string): InnerPipeline {
 
 test("InnerPipeline pushes down the indexable filter and evaluates the rest itself", () => {
   const filters: (FilterNode | undefined)[] = [];
-  const own = sourcesOf({ c: `[{"a":1,"b":3},{"a":1,"b":1},{"a":1,"b":2},{"a":2,"b":0}]` });
+  const own = pipelineSourcesOf({ c: `[{"a":1,"b":3},{"a":1,"b":1},{"a":1,"b":2},{"a":2,"b":0}]` });
   const sources = {
     find: (...[from, filter]: Parameters<typeof own.find>) => {
       filters.push(filter);

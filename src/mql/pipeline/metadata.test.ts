@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { checkCases } from "../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../test/support/pipeline-cases.ts";
 import { TextIndex } from "../filter/text/text-index.ts";
 
 const searchIndexes = { text: new TextIndex({ weights: [["t", 1]] }) };
@@ -10,7 +10,7 @@ test("$meta returns the metadata of each document", () => {
     "t":"tea"}]`;
   const score = `{"$meta":"textScore"}`;
   const isBetter = `{"$gt":[${score},0.8]}`;
-  checkCases(
+  checkPipelineCases(
     [
       [
         `[${text},{"$sort":{"s":${score}}},{"$project":{"b":${isBetter}}}]`,
@@ -35,7 +35,7 @@ test("$meta returns the metadata of each document", () => {
 
 test("$meta is rejected where the metadata is not available", () => {
   const refusal = "40218 query requires text score metadata, but it is not available";
-  checkCases(
+  checkPipelineCases(
     [
       [`[{"$project":{"s":{"$meta":"textScore"}}}]`, "[]", refusal],
       [

@@ -1,9 +1,9 @@
 import { test } from "node:test";
-import { checkCases } from "../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../test/support/pipeline-cases.ts";
 
 test("parseStages() rejects malformed pipelines", () => {
   const long = JSON.stringify(Array.from({ length: 1001 }, () => ({ $limit: 1 })));
-  checkCases([
+  checkPipelineCases([
     [`[1]`, "[]", "14 Each element of the 'pipeline' array must be an object"],
     [`[{}]`, "[]", "40323 A pipeline stage specification object must contain exactly one field."],
     [
@@ -22,7 +22,7 @@ test("parseStages() rejects malformed pipelines", () => {
 });
 
 test("parseStages() rejects stages in positions where they are not allowed", () => {
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$limit":1},{"$documents":[]}]`,
       "[]",

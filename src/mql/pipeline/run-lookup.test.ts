@@ -2,11 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonArray } from "../../bson/types.ts";
-import { runPipeline, sourcesOf, testContext } from "../../../test/support/pipeline-cases.ts";
+import {
+  runPipeline,
+  pipelineSourcesOf,
+  testContext,
+} from "../../../test/support/pipeline-cases.ts";
 
 /** Runs a $lookup on many documents; returns how often it read the other collection. */
 function searches(lookup: string, count: number): number {
-  const own = sourcesOf({ o: `[{"_id":0,"k":0},{"_id":1,"k":1},{"_id":2,"k":1}]` });
+  const own = pipelineSourcesOf({ o: `[{"_id":0,"k":0},{"_id":1,"k":1},{"_id":2,"k":1}]` });
   let read = 0;
   const sources = {
     find: (...[from, filter]: Parameters<typeof own.find>) => {

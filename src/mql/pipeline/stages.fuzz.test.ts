@@ -7,7 +7,11 @@ import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { mongoCodeOf } from "../mql-error.ts";
 import { bsonDocuments } from "../../../test/support/bson-values.ts";
-import { runPipeline, sourcesOf, testContext } from "../../../test/support/pipeline-cases.ts";
+import {
+  runPipeline,
+  pipelineSourcesOf,
+  testContext,
+} from "../../../test/support/pipeline-cases.ts";
 import { stageRules } from "./stage-table.ts";
 
 /** The option names of stages whose argument is a document. */
@@ -93,7 +97,10 @@ const stages = fc.constantFrom(...stageRules.keys()).chain((name) => {
 });
 
 test("stages return results or a query error for any argument", () => {
-  const run = { sources: sourcesOf({ other: `[{"_id":1,"a":1,"b":[1]}]` }), context: testContext };
+  const run = {
+    sources: pipelineSourcesOf({ other: `[{"_id":1,"a":1,"b":[1]}]` }),
+    context: testContext,
+  };
   const numbered = fc.record({ a: fc.integer({ min: 0, max: 9 }), b: argument }).map(mapOf);
   const documents = fc.array(fc.oneof(numbered, bsonDocuments(2)), { maxLength: 5 });
   let count = 0;

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bson, encoded, plain } from "../../../test/support/documents-fixture.ts";
+import { bson, encodeObject, toPlain } from "../../../test/support/documents-fixture.ts";
 import { runPipeline, testContext } from "../../../test/support/pipeline-cases.ts";
 import { tinyMemory } from "../../../test/support/tiny-memory.ts";
 import type { BsonArray } from "../../bson/types.ts";
 
 const MB = 1024 * 1024;
 const documents = Array.from({ length: 2_000 }, (_, n) => {
-  return encoded({ n, text: String(n).padEnd(10_000) });
+  return encodeObject({ n, text: String(n).padEnd(10_000) });
 });
 
 function run(stages: readonly unknown[]) {
@@ -15,7 +15,7 @@ function run(stages: readonly unknown[]) {
   const context = { ...testContext, memory };
   const sources = { find: () => [] };
   const results = runPipeline(bson(stages) as BsonArray, documents, { context, sources });
-  return { results: plain(results), counts };
+  return { results: toPlain(results), counts };
 }
 
 test("the documents of a large partition are spilled to disk", () => {

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import {
   commonPatterns,
-  isExplosive,
+  exceedsBacktrackLimit,
   patternTexts,
-  programOf,
-  subjectOf,
+  compileRegexProgram,
+  regexSubject,
 } from "../../../test/support/patterns.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import { runOrAbandon } from "../pauses.ts";
@@ -19,9 +19,9 @@ const patterns = fc.tuple(commonPatterns(false), commonPatterns(false)).chain(([
 
 test("Backtracker finds the same groups if it pauses at every step", () => {
   const property = fc.property(patterns, patternTexts, (pattern, text) => {
-    fc.pre(!isExplosive(pattern, text));
-    const program = programOf(pattern, "backtracking");
-    const subject = subjectOf(text);
+    fc.pre(!exceedsBacktrackLimit(pattern, text));
+    const program = compileRegexProgram(pattern, "backtracking");
+    const subject = regexSubject(text);
     const steps = new Backtracker(program, subject).find(0);
     let step;
     do {
@@ -30,7 +30,10 @@ test("Backtracker finds the same groups if it pauses at every step", () => {
       // Each pause may cost a step, which must not bring the search to its limit.
       fc.pre(subject.steps < 100_000);
     } while (step.done !== true);
-    assert.deepEqual(step.value, runOrAbandon(new Backtracker(program, subjectOf(text)).find(0)));
+    assert.deepEqual(
+      step.value,
+      runOrAbandon(new Backtracker(program, regexSubject(text)).find(0)),
+    );
   });
   fc.assert(property, { numRuns: rounds(500, 50_000) });
 });

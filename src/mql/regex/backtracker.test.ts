@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { firstMatch, subjectOf } from "../../../test/support/patterns.ts";
+import { firstMatch, regexSubject } from "../../../test/support/patterns.ts";
 import { BsonRegex } from "../../bson/types.ts";
 import { mongoCodeOf } from "../mql-error.ts";
 import { compilePattern } from "../pattern.ts";
@@ -32,7 +32,7 @@ test("common look-aheads take a few steps for each byte", () => {
     [".*blue(?!s)", false],
   ];
   for (const [pattern, isFound] of cases) {
-    const subject = subjectOf(text);
+    const subject = regexSubject(text);
     assert.equal(compilePattern(new BsonRegex(pattern, "i")).occursIn(subject), isFound, pattern);
     assert.ok(subject.steps < 4 * text.length, `${pattern}: ${subject.steps} steps`);
   }

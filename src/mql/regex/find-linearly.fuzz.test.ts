@@ -4,10 +4,10 @@ import * as fc from "fast-check";
 import {
   commonPatterns,
   firstMatch,
-  isExplosive,
+  exceedsBacktrackLimit,
   patternTexts,
-  programOf,
-  subjectOf,
+  compileRegexProgram,
+  regexSubject,
 } from "../../../test/support/patterns.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import { runOrAbandon } from "../pauses.ts";
@@ -16,11 +16,16 @@ import { findLinearly } from "./find-linearly.ts";
 
 test("findLinearly() finds the match and the groups that backtracking finds", () => {
   const property = fc.property(commonPatterns(true), patternTexts, (pattern, text) => {
-    fc.pre(!isExplosive(pattern, text));
+    fc.pre(!exceedsBacktrackLimit(pattern, text));
     const count = 2 * (pattern.match(/\((?!\?)/g)?.length ?? 0) + 2;
-    const backtracker = new Backtracker(programOf(pattern, "backtracking"), subjectOf(text));
+    const backtracker = new Backtracker(
+      compileRegexProgram(pattern, "backtracking"),
+      regexSubject(text),
+    );
     const wanted = runOrAbandon(backtracker.find(0));
-    const found = runOrAbandon(findLinearly(programOf(pattern, "automaton"), subjectOf(text), 0));
+    const found = runOrAbandon(
+      findLinearly(compileRegexProgram(pattern, "automaton"), regexSubject(text), 0),
+    );
     assert.deepEqual(found?.slice(0, count), wanted?.slice(0, count));
   });
   fc.assert(property, { numRuns: rounds(500, 100_000) });

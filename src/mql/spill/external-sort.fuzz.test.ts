@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { bson, encoded } from "../../../test/support/documents-fixture.ts";
+import { bson, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { runPipeline, testContext } from "../../../test/support/pipeline-cases.ts";
 import { tinyMemory } from "../../../test/support/tiny-memory.ts";
 import { printExtendedValue } from "../../bson/extended-json.ts";
@@ -61,7 +61,7 @@ test("stages give the same results on disk as in memory, and leave nothing behin
   const settings = fc.tuple(collations, fc.integer({ min: 200, max: 2_000 }));
   fc.assert(
     fc.property(rows, pipelines, settings, (all, stages, [collation, bytes]) => {
-      const documents = all.map((row, _id) => encoded({ _id, ...row }));
+      const documents = all.map((row, _id) => encodeObject({ _id, ...row }));
       const resultsWith = (memory: SharedMemoryBudget | undefined) => {
         const run = { sources: { find: () => [] }, context: { ...testContext, collation, memory } };
         const results = runPipeline(bson(stages) as BsonArray, documents, run);

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encoded } from "../../../test/support/documents-fixture.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { tinyMemory } from "../../../test/support/tiny-memory.ts";
 import { RunReader, RunStore, RunWriter } from "./run-store.ts";
 
 test("a run returns records of any size, from memory and from disk", () => {
   const lengths = [0, 10, 32_740, 32_760, 100_000, 5, 20_000, 20_000, 1];
   const records = lengths.map((length, at) => {
-    return ["\0\xff".repeat(at), encoded({ text: "x".repeat(length) })] as const;
+    return ["\0\xff".repeat(at), encodeObject({ text: "x".repeat(length) })] as const;
   });
   const { memory, counts } = tinyMemory(140_000);
   const store = new RunStore("$sort", memory);

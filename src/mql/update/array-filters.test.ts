@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { checkRefusals, checkUpdates } from "../../../test/support/apply-update.ts";
+import { checkInvalidUpdates, checkUpdates } from "../../../test/support/apply-update.ts";
 
 test("an array filter applies to elements of any type, and may have several conditions", () => {
   const update = '{"$set":{"a.$[i]":0}}';
@@ -18,7 +18,7 @@ test("an array filter applies to elements of any type, and may have several cond
 test("each array filter must have one identifier and must be used", () => {
   const set = '{"$set":{"a.$[i]":1}}';
   const cause = "Error parsing array filter :: caused by ::";
-  checkRefusals({ [set]: "2 No array filter found for identifier 'i' in path 'a.$[i]'" });
+  checkInvalidUpdates({ [set]: "2 No array filter found for identifier 'i' in path 'a.$[i]'" });
   const refusals = {
     '[{"i":1},{"j":1}]':
       "9 The array filter for identifier 'j' was not used in the update " +
@@ -34,6 +34,6 @@ test("each array filter must have one identifier and must be used", () => {
       "expected type 'object'",
   };
   for (const [arrayFilters, text] of Object.entries(refusals)) {
-    checkRefusals({ [set]: text }, { arrayFilters });
+    checkInvalidUpdates({ [set]: text }, { arrayFilters });
   }
 });

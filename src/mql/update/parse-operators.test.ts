@@ -1,10 +1,10 @@
 import { test } from "node:test";
-import { checkRefusals } from "../../../test/support/apply-update.ts";
+import { checkInvalidUpdates } from "../../../test/support/apply-update.ts";
 
 test("updates must consist of operators on fields", () => {
   const expected =
     "Expected a valid update modifier or pipeline-style update specified as an array";
-  checkRefusals({
+  checkInvalidUpdates({
     '{"$foo":{"a":1}}': `9 Unknown modifier: $foo. ${expected}`,
     '{"$set":{"a":1},"b":1}': `9 Unknown modifier: b. ${expected}`,
     '{"$set":5}':
@@ -14,7 +14,7 @@ test("updates must consist of operators on fields", () => {
 });
 
 test("a path is changed by one operator only", () => {
-  checkRefusals({
+  checkInvalidUpdates({
     '{"$set":{"a":1},"$inc":{"a":1}}': "40 Updating the path 'a' would create a conflict at 'a'",
     '{"$set":{"a":{},"a.b":1}}': "40 Updating the path 'a.b' would create a conflict at 'a'",
     '{"$set":{"a.b":1},"$unset":{"a":1}}':
@@ -26,7 +26,7 @@ test("a path is changed by one operator only", () => {
 });
 
 test('paths must have no empty component and at most one "$"', () => {
-  checkRefusals({
+  checkInvalidUpdates({
     '{"$set":{"":1}}': "56 An empty update path is not valid.",
     '{"$set":{"a..b":1}}':
       "56 The update path 'a..b' contains an empty field name, which is not allowed.",
@@ -42,7 +42,7 @@ test('paths must have no empty component and at most one "$"', () => {
 });
 
 test("$rename needs two paths that do not overlap", () => {
-  checkRefusals({
+  checkInvalidUpdates({
     '{"$rename":{"a":1}}': "2 The 'to' field for $rename must be a string: a: 1",
     '{"$rename":{"a":"a"}}': '2 The source and target field for $rename must differ: a: "a"',
     '{"$rename":{"a":"a.b"}}':

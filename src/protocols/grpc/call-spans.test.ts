@@ -3,12 +3,16 @@ import { once } from "node:events";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
-import { caller, RecordedSpans, traceparentOf } from "../../../test/support/recorded-spans.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import {
+  exampleTraceContext,
+  RecordedSpans,
+  traceparentOf,
+} from "../../../test/support/recorded-spans.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 
 const publish = "cronos_db.EventService/Publish";
-const { traceparent, tracestate } = caller;
+const { traceparent, tracestate } = exampleTraceContext;
 const asIs = (bytes: Buffer): Buffer => bytes;
 
 /** Encodes a PublishRequest, which is also a valid PublishBatchRequest. */
@@ -24,7 +28,7 @@ function requestOf(id: string): Buffer {
 
 async function setUp(t: TestContext) {
   const spans = new RecordedSpans(t);
-  const { grpc, http } = await wholeServer(t);
+  const { grpc, http } = await startInProcessServer(t);
   const client = new Client(grpc, credentials.createInsecure());
   t.after(() => client.close());
   const metaOf = async (id: string): Promise<unknown> => {
@@ -42,7 +46,7 @@ test("a call continues the caller's trace, down to the sync and into its event",
   });
   const span = await spans.ended(publish);
   assert.equal(spans.tree(span), `${publish}(log append(log sync))`);
-  assert.equal(span.parentSpanContext?.spanId, caller.spanId);
+  assert.equal(span.parentSpanContext?.spanId, exampleTraceContext.spanId);
   assert.deepEqual(span.attributes, {
     "rpc.system.name": "grpc",
     "rpc.method": publish,

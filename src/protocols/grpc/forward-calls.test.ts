@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { status } from "@grpc/grpc-js";
-import { followingServer } from "../../../test/support/following-server.ts";
-import { GrpcCaller, nextOf } from "../../../test/support/grpc-caller.ts";
+import { startLeaderAndFollower } from "../../../test/support/following-server.ts";
+import { GrpcCaller, nextStreamMessage } from "../../../test/support/grpc-caller.ts";
 
 test("ForwardedCalls forwards calls and streams, with their errors", async (t) => {
-  const { grpc, led, state, loseLeader } = await followingServer(t);
+  const { grpc, led, state, loseLeader } = await startLeaderAndFollower(t);
   const caller = new GrpcCaller(grpc);
   t.after(() => caller.close());
   const stream = caller.stream("EventService", "Subscribe");
   stream.write({ consumer_group: "g", topic: "t", partition_id: -1 });
-  const next = nextOf(stream);
+  const next = nextStreamMessage(stream);
   const payload = Buffer.alloc(300_000, "x");
   const event = { message_id: "a", topic: "t", payload, schedule_ts: String(Date.now()) };
   await caller.call("EventService", "Publish", { event });
@@ -31,7 +31,7 @@ test("ForwardedCalls forwards calls and streams, with their errors", async (t) =
 });
 
 test("ForwardedCalls survives connections that close immediately", async (t) => {
-  const { grpc, state } = await followingServer(t);
+  const { grpc, state } = await startLeaderAndFollower(t);
   const caller = new GrpcCaller(grpc);
   t.after(() => caller.close());
   state.breaks = true;
@@ -43,7 +43,7 @@ test("ForwardedCalls survives connections that close immediately", async (t) => 
 });
 
 test("ForwardedCalls serves stale reads locally", async (t) => {
-  const { grpc, old, led, state, loseLeader } = await followingServer(t);
+  const { grpc, old, led, state, loseLeader } = await startLeaderAndFollower(t);
   await led.events.configureTopic("new", {});
   await old.events.configureTopic("old", {});
   const names = async (caller: GrpcCaller): Promise<unknown> => {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { status } from "@grpc/grpc-js";
 import type { ServiceError } from "@grpc/grpc-js";
-import { GrpcCaller, nextOf } from "../../../test/support/grpc-caller.ts";
+import { GrpcCaller, nextStreamMessage } from "../../../test/support/grpc-caller.ts";
 import { open } from "../../engine/open/open.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -69,7 +69,7 @@ test("calls fail as unavailable when either end stops", async (t) => {
       speed: 1,
     });
     const failed = once(stream, "error");
-    await nextOf(stream);
+    await nextStreamMessage(stream);
     return { failed };
   };
   const first = await replay();

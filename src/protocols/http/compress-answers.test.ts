@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { Page } from "../../../test/support/browser.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { BrowserPage } from "../../../test/support/browser.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 
 test("long responses are compressed if the client accepts gzip; short ones and streams are not", async (t) => {
-  const { http } = await wholeServer(t);
-  const plain = new Page(http);
-  const packing = new Page(http, { "accept-encoding": "gzip, br" });
+  const { http } = await startInProcessServer(t);
+  const plain = new BrowserPage(http);
+  const packing = new BrowserPage(http, { "accept-encoding": "gzip, br" });
   await plain.ask("POST /api/v1/topics/t/events", { id: "a", payload: "ä".repeat(10_000) });
   const line = "GET /api/v1/topics/t/events/a";
   const { bytes, headers } = await packing.ask(line);

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { followingServer } from "../../../test/support/following-server.ts";
+import { startLeaderAndFollower } from "../../../test/support/following-server.ts";
 import { cookieName } from "./console/session-cookie.ts";
 import { withoutStaleParameter } from "./forward-requests.ts";
 
 test("forwardRequestsToLeader() proxies requests, including bodies, errors and streams", async (t) => {
-  const { http, led, loseLeader, state } = await followingServer(t);
+  const { http, led, loseLeader, state } = await startLeaderAndFollower(t);
   const post = (path: string, body: string, headers = {}): Promise<Response> => {
     return fetch(`${http}${path}`, { method: "POST", body, headers });
   };
@@ -40,7 +40,7 @@ test("forwardRequestsToLeader() proxies requests, including bodies, errors and s
 });
 
 test("forwardRequestsToLeader() serves node-specific requests and stale reads locally", async (t) => {
-  const { http, old, state, loseLeader } = await followingServer(t);
+  const { http, old, state, loseLeader } = await startLeaderAndFollower(t);
   await old.series("db").query("CREATE DATABASE old");
   await loseLeader();
   assert.equal((await fetch(`${http}/health`)).status, 200);
@@ -58,7 +58,7 @@ test("forwardRequestsToLeader() serves node-specific requests and stale reads lo
 });
 
 test("forwardRequestsToLeader() serves a session locally once this node has caught up", async (t) => {
-  const { http, old, state } = await followingServer(t);
+  const { http, old, state } = await startLeaderAndFollower(t);
   const { token, expiresAt } = await old.users.logins.begin("default", undefined);
   const headers = { cookie: `${cookieName(new URL(http).host)}=${token}` };
   const ask = async (): Promise<unknown> => {
@@ -71,7 +71,7 @@ test("forwardRequestsToLeader() serves a session locally once this node has caug
 });
 
 test("forwardRequestsToLeader() asks the leader about a session while this node is behind", async (t) => {
-  const { http, led, state } = await followingServer(t);
+  const { http, led, state } = await startLeaderAndFollower(t);
   const { token, expiresAt } = await led.users.logins.begin("default", undefined);
   const headers = { cookie: `${cookieName(new URL(http).host)}=${token}` };
   state.catchUp = async () => false;
@@ -80,7 +80,7 @@ test("forwardRequestsToLeader() asks the leader about a session while this node 
 });
 
 test("a follower catches up before it treats a session as unknown", async (t) => {
-  const { http, old, state } = await followingServer(t);
+  const { http, old, state } = await startLeaderAndFollower(t);
   const { token } = await old.users.logins.begin("default", undefined);
   const headers = { cookie: `${cookieName(new URL(http).host)}=${token}` };
   const find = old.users.logins.find.bind(old.users.logins);

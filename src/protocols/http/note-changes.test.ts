@@ -1,24 +1,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { basic, Page } from "../../../test/support/browser.ts";
+import { basicAuthHeaders, BrowserPage } from "../../../test/support/browser.ts";
 import { GrpcCaller } from "../../../test/support/grpc-caller.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 
 interface Changes {
   readonly changes: readonly Readonly<Record<string, string>>[];
   readonly next?: string;
 }
 
-async function listed(page: Page, query = ""): Promise<readonly string[]> {
+async function listed(page: BrowserPage, query = ""): Promise<readonly string[]> {
   const { changes } = (await page.ask(`GET /api/v1/changes?${query}`)).json<Changes>();
   return changes.map(({ time: _, ...change }) => Object.values(change).join(" | ")).toReversed();
 }
 
 test("the audit log lists changes from all protocols to users who may see them", async (t) => {
-  const { http, grpc } = await wholeServer(t);
-  const admin = new Page(http);
+  const { http, grpc } = await startInProcessServer(t);
+  const admin = new BrowserPage(http);
   await admin.command("ACL", "SETUSER", "ann", "on", ">secret", "+@all", "-@admin", "~a*");
-  const ann = new Page(http, { ...basic("ann", "secret"), "cronos-console": "1" });
+  const ann = new BrowserPage(http, {
+    ...basicAuthHeaders("ann", "secret"),
+    "cronos-console": "1",
+  });
   for (const id of ["x", "y", "z"]) {
     await ann.ask("POST /api/v1/topics/a/events", { id, payload: "x", delayMs: 3_600_000 });
   }

@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SpanKind } from "@opentelemetry/api";
 import {
-  caller,
-  failureOf,
+  exampleTraceContext,
+  spanErrorType,
   RecordedSpans,
   traceparentOf,
 } from "../../../test/support/recorded-spans.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 import { CronosError } from "../../base/errors.ts";
 
-const { traceparent, tracestate } = caller;
+const { traceparent, tracestate } = exampleTraceContext;
 const route = "/api/v1/topics/{topic}/events";
 
 function publish(http: string, id: string, headers: Record<string, string> = {}) {
@@ -27,11 +27,14 @@ async function metaOf(http: string, id: string): Promise<unknown> {
 
 test("a request continues the caller's trace, down to the sync and into its event", async (t) => {
   const spans = new RecordedSpans(t);
-  const { http } = await wholeServer(t);
+  const { http } = await startInProcessServer(t);
   const { status } = await publish(http, "secret", { traceparent, tracestate });
   const span = await spans.ended(`POST ${route}`);
   assert.equal(spans.tree(span), `POST ${route}(log append(log sync))`);
-  assert.deepEqual([span.kind, span.parentSpanContext?.spanId], [SpanKind.SERVER, caller.spanId]);
+  assert.deepEqual(
+    [span.kind, span.parentSpanContext?.spanId],
+    [SpanKind.SERVER, exampleTraceContext.spanId],
+  );
   assert.deepEqual(span.attributes, {
     "http.request.method": "POST",
     "http.route": route,
@@ -47,7 +50,7 @@ test("a request continues the caller's trace, down to the sync and into its even
 
 test("events of a client that does not trace stay as they are", async (t) => {
   const spans = new RecordedSpans(t);
-  const { http } = await wholeServer(t);
+  const { http } = await startInProcessServer(t);
   await publish(http, "a");
   await publish(http, "b", { traceparent: "00-nonsense" });
   assert.deepEqual([await metaOf(http, "a"), await metaOf(http, "b")], [{}, {}]);
@@ -56,18 +59,21 @@ test("events of a client that does not trace stay as they are", async (t) => {
 
 test("a trace that is not sampled has no spans, and its event says so", async (t) => {
   const spans = new RecordedSpans(t);
-  const { http } = await wholeServer(t);
+  const { http } = await startInProcessServer(t);
   await publish(http, "a", { traceparent: traceparent.replace(/01$/, "00") });
-  assert.match(JSON.stringify(await metaOf(http, "a")), new RegExp(`${caller.traceId}-\\w+-00"`));
+  assert.match(
+    JSON.stringify(await metaOf(http, "a")),
+    new RegExp(`${exampleTraceContext.traceId}-\\w+-00"`),
+  );
   assert.deepEqual(
-    spans.all.filter((span) => span.spanContext().traceId === caller.traceId),
+    spans.all.filter((span) => span.spanContext().traceId === exampleTraceContext.traceId),
     [],
   );
 });
 
 test("InfluxDB's routes have spans; the server's faults are errors", async (t) => {
   const spans = new RecordedSpans(t);
-  const { http, log } = await wholeServer(t);
+  const { http, log } = await startInProcessServer(t);
   const write = () => fetch(`${http}/write?db=d`, { method: "POST", body: "m,a=secret v=1" });
   await fetch(`${http}/query?q=CREATE+DATABASE+d`, { method: "POST" });
   await write();
@@ -76,9 +82,9 @@ test("InfluxDB's routes have spans; the server's faults are errors", async (t) =
   await fetch(`${http}/secret?p=secret`);
   const unknown = await spans.ended("GET");
   assert.equal(unknown.attributes["http.response.status_code"], 404);
-  assert.equal(failureOf(unknown), undefined);
+  assert.equal(spanErrorType(unknown), undefined);
   log.failNext(new CronosError("IO", "Disk is gone"));
   const { status } = await write();
-  assert.equal(failureOf(await spans.ended("POST /write", 2)), String(status));
+  assert.equal(spanErrorType(await spans.ended("POST /write", 2)), String(status));
   assert.doesNotMatch(spans.text, /secret/);
 });

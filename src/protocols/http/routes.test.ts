@@ -7,7 +7,7 @@ import { Readable } from "node:stream";
 import { after, test } from "node:test";
 import type { FastifyInstance } from "fastify";
 import type { ApiKeyInfo } from "../../engine/series/access/series-keys.ts";
-import { encoded } from "../../../test/support/documents-fixture.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { FakeEvents } from "../../../test/support/fake-events.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { OpenApiValidator } from "../../../test/support/openapi-validator.ts";
@@ -20,7 +20,7 @@ import { HttpDocuments } from "./documents/http-documents.ts";
 import { createServer } from "./http-server.ts";
 import type { HttpBackend } from "./route.ts";
 import { routes } from "./routes.ts";
-import { loneCommands } from "../../../test/support/lone-commands.ts";
+import { createCommandRunner } from "../../../test/support/lone-commands.ts";
 import type { ServerControl } from "./server-control.ts";
 
 interface Sample {
@@ -212,7 +212,7 @@ async function backend({ hasWorkflows = false } = {}) {
   const { engine } = await memoryEngine();
   const documents = new HttpDocuments({ engine, clock: new RealClock(), random: new RealRandom() });
   const place = documents.open();
-  const rows = [1, 2].map((id) => encoded({ _id: id, n: id }));
+  const rows = [1, 2].map((id) => encodeObject({ _id: id, n: id }));
   await engine.documents.insert(place.context, { bucket: "b", documents: rows });
   const key = new Map([["n", 1]]);
   await engine.documents.createIndexes(place.context, "b", [{ key }]);
@@ -227,7 +227,7 @@ async function backend({ hasWorkflows = false } = {}) {
   webhooks.start({ refusalOf: () => undefined, post: async () => answer });
   ends.push(() => webhooks.close());
   await monitors.of("global").startTask({ action: "purge", filter: { topic: "orders" } });
-  const commands = async () => loneCommands(engine);
+  const commands = async () => createCommandRunner(engine);
   const shard = { shard: 0, isUp: true, slots: 1, plannedSlots: 2, topics: 0, followers: ["n2"] };
   const status = async () => ({ isMoving: true, drainedNodes: [], shards: [shard] });
   const shards = { status, change: async () => {} };

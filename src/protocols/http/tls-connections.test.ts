@@ -6,11 +6,11 @@ import { connect } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { Authority } from "../../../test/support/certificates.ts";
+import { CertificateAuthority } from "../../../test/support/certificates.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { listenAddressesOf, TlsConnections } from "./tls-connections.ts";
 
-const authority = new Authority();
+const authority = new CertificateAuthority();
 
 async function serve(t: TestContext, host: string, isOnly: boolean) {
   const { cert, key } = authority.issue({ hosts: [host] });

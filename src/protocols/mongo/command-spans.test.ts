@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MongoClient } from "mongodb";
-import { failureOf, RecordedSpans } from "../../../test/support/recorded-spans.ts";
-import { wholeServer } from "../../../test/support/whole-server.ts";
+import { spanErrorType, RecordedSpans } from "../../../test/support/recorded-spans.ts";
+import { startInProcessServer } from "../../../test/support/whole-server.ts";
 
 test("each command has a span, with its collection and without its documents", async (t) => {
   const spans = new RecordedSpans(t);
-  const { mongo } = await wholeServer(t, { "mongo-addr": "127.0.0.1:0" });
+  const { mongo } = await startInProcessServer(t, { "mongo-addr": "127.0.0.1:0" });
   await using client = new MongoClient(`mongodb://${mongo}/?directConnection=true`);
   const db = client.db("shop");
   const users = db.collection<{ _id: string }>("users");
@@ -28,7 +28,7 @@ test("each command has a span, with its collection and without its documents", a
   const duplicate = await spans.ended("insert users", 2);
   assert.equal(duplicate.attributes["db.response.status_code"], "11000");
   const failed = [duplicate, await spans.ended("find users"), await spans.ended("cronosdb")];
-  assert.deepEqual(failed.map(failureOf), ["DuplicateKey", "BadValue", "CommandNotFound"]);
+  assert.deepEqual(failed.map(spanErrorType), ["DuplicateKey", "BadValue", "CommandNotFound"]);
   await spans.ended("usersInfo");
   assert.doesNotMatch(spans.text, /secret/);
 });

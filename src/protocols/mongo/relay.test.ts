@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  batchOf,
+  cursorBatchOf,
   BucketShards,
   cursorIdOf,
-  numbered,
-  retryable,
+  keyedDocuments,
+  retryableWriteFields,
 } from "../../../test/support/spread-buckets.ts";
 
 test("a cursor can be read and killed through any process", async (t) => {
@@ -13,7 +13,7 @@ test("a cursor can be read and killed through any process", async (t) => {
   const id = cursorIdOf(await db.run({ find: "b", batchSize: 1 }, 1));
   const more = { getMore: id, collection: "b", batchSize: 1 };
   for (const at of [0, 1, 2]) {
-    assert.deepEqual(batchOf(await db.run(more, at)), numbered(1, at + 1));
+    assert.deepEqual(cursorBatchOf(await db.run(more, at)), keyedDocuments(1, at + 1));
   }
   assert.deepEqual((await db.run({ killCursors: "b", cursors: [id] }, 2))["cursorsKilled"], [id]);
   assert.equal((await db.ask(more))["codeName"], "CursorNotFound");
@@ -21,11 +21,11 @@ test("a cursor can be read and killed through any process", async (t) => {
 
 test("the commands of a transaction can arrive at any process", async (t) => {
   const db = await BucketShards.divided(t, 0);
-  const inside = { ...retryable(1, 1), autocommit: false };
-  await db.run({ insert: "b", documents: numbered(9), ...inside, startTransaction: true }, 1);
-  assert.deepEqual([await db.find("b", inside, 2), await db.find("b")], [numbered(9), []]);
+  const inside = { ...retryableWriteFields(1, 1), autocommit: false };
+  await db.run({ insert: "b", documents: keyedDocuments(9), ...inside, startTransaction: true }, 1);
+  assert.deepEqual([await db.find("b", inside, 2), await db.find("b")], [keyedDocuments(9), []]);
   await db.run({ commitTransaction: 1, ...inside, $db: "admin" }, 2);
-  assert.deepEqual(await db.find("b", {}, 1), numbered(9));
+  assert.deepEqual(await db.find("b", {}, 1), keyedDocuments(9));
 });
 
 test("a relayed command has the permissions of its user", async (t) => {
@@ -48,7 +48,7 @@ test("a change stream is resumable when its process is killed during a getMore",
 test("many updates of a whole collection run in the process of its shard", async (t) => {
   const db = await BucketShards.divided(t, 50);
   await db.move("b", 1);
-  const updates = numbered(50).map(({ _id }) => ({ q: { _id }, u: { $inc: { k: 1 } } }));
+  const updates = keyedDocuments(50).map(({ _id }) => ({ q: { _id }, u: { $inc: { k: 1 } } }));
   for (const process of [0, 2]) {
     const records = await db.recordsOf(() => db.send({ update: "b", updates }, process));
     assert.deepEqual(records, [0, 1, 0]);

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { limitedServer } from "../../../test/support/limited-server.ts";
+import { startLimitsTestServer } from "../../../test/support/limited-server.ts";
 
 test("admitCommand() counts each command of MULTI in the namespaces where it may run", async (t) => {
-  const { engine, resp, limit } = await limitedServer(t);
+  const { engine, resp, limit } = await startLimitsTestServer(t);
   await engine.namespaces.create("team");
   await limit("namespaces/global", { requestsPerSecond: 9 });
   await limit("namespaces/team", { requestsPerSecond: 9 });
@@ -18,7 +18,7 @@ test("admitCommand() counts each command of MULTI in the namespaces where it may
 });
 
 test("admitLogin() rejects a connection over the limit, which then counts for no user", async (t) => {
-  const { resp, limit, report } = await limitedServer(t);
+  const { resp, limit, report } = await startLimitsTestServer(t);
   const first = await resp();
   const second = await resp();
   await first.check("ACL SETUSER ann on nopass +@all ~*", "+OK\r\n");

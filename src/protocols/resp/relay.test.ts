@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { followingServer } from "../../../test/support/following-server.ts";
+import { startLeaderAndFollower } from "../../../test/support/following-server.ts";
 
 test("a connection is forwarded to the leader with its settings", async (t) => {
-  const { connect, led, old } = await followingServer(t);
+  const { connect, led, old } = await startLeaderAndFollower(t);
   const names = { isCommand: () => true, isCategory: () => true };
   for (const { users } of [led, old]) {
     await users.change("ann", ["on", ">secret", "~*", "+@all", "-echo"], names);
@@ -25,7 +25,7 @@ test("a connection is forwarded to the leader with its settings", async (t) => {
 });
 
 test("a login that fails on a follower is retried on the leader", async (t) => {
-  const { connect, led, old } = await followingServer(t);
+  const { connect, led, old } = await startLeaderAndFollower(t);
   const names = { isCommand: () => true, isCategory: () => true };
   await led.users.change("new", ["on", ">secret", "~*", "+@all"], names);
   await old.users.change("bob", ["on", ">old", "~*", "+@all"], names);
@@ -38,7 +38,7 @@ test("a login that fails on a follower is retried on the leader", async (t) => {
 });
 
 test("CLIENT TRACKING continues on the leader, unless it depends on the follower", async (t) => {
-  const { connect, led } = await followingServer(t);
+  const { connect, led } = await startLeaderAndFollower(t);
   const client = await connect();
   client.ask("CLIENT ID", "HELLO 3", "READONLY", "CLIENT TRACKING ON", "READWRITE");
   client.ask("CLIENT TRACKING ON REDIRECT 1", "CLIENT TRACKING ON", "READONLY", "GET k");
@@ -48,7 +48,7 @@ test("CLIENT TRACKING continues on the leader, unless it depends on the follower
 });
 
 test("READONLY reads the follower's data, and a missing leader is reported as an error", async (t) => {
-  const { connect, old, state, loseLeader } = await followingServer(t);
+  const { connect, old, state, loseLeader } = await startLeaderAndFollower(t);
   await old.keys.set("k", "old");
   const reading = await connect();
   const moved = await connect();
@@ -67,7 +67,7 @@ test("READONLY reads the follower's data, and a missing leader is reported as an
 });
 
 test("SELECT on a follower holds for stale reads and at the leader", async (t) => {
-  const { connect, led, old } = await followingServer(t);
+  const { connect, led, old } = await startLeaderAndFollower(t);
   const names = { isCommand: () => true, isCategory: () => true };
   for (const { users } of [led, old]) await users.change("default", [">secret"], names);
   await old.namespace("global..db2").keys.set("k", "old");
@@ -78,7 +78,7 @@ test("SELECT on a follower holds for stale reads and at the leader", async (t) =
 });
 
 test("a transaction whose first command cannot reach the leader ends its connection", async (t) => {
-  const { connect, loseLeader } = await followingServer(t);
+  const { connect, loseLeader } = await startLeaderAndFollower(t);
   await loseLeader();
   for (const first of ["MULTI", "BEGIN"]) {
     const client = await connect();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { inspect } from "node:util";
-import { writeFiles } from "../../../test/support/certificates.ts";
+import { writePemFiles } from "../../../test/support/certificates.ts";
 import { userKey } from "../../../test/support/nats-keys.ts";
 import { credentialsReader } from "./read-credentials.ts";
 
@@ -10,7 +10,7 @@ const { seed } = userKey();
 const jwt = "eyJhbGc.eyJzdWI.c2ln";
 
 test("credentialsReader() reads a renewed file, and keeps the last valid content", (t) => {
-  const { path } = writeFiles(t, { path: `--- JWT ---\r\n${jwt}\r\n--- SEED ---\r\n${seed}` });
+  const { path } = writePemFiles(t, { path: `--- JWT ---\r\n${jwt}\r\n--- SEED ---\r\n${seed}` });
   const read = credentialsReader({ setting: "cluster-creds", path });
   assert.deepEqual(read(), { seed, jwt });
   writeFileSync(path, `${jwt}2\n${seed}\n`);
@@ -31,7 +31,7 @@ test("credentialsReader() explains an invalid file without revealing its content
     ["cluster-nkey", damaged, /is damaged$/],
   ] as const;
   for (const [setting, content, expected] of cases) {
-    const { path } = writeFiles(t, { path: content });
+    const { path } = writePemFiles(t, { path: content });
     assert.throws(
       () => credentialsReader({ setting, path }),
       (error) => {

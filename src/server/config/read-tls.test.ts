@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { test } from "node:test";
-import { Authority, writeFiles } from "../../../test/support/certificates.ts";
+import { CertificateAuthority, writePemFiles } from "../../../test/support/certificates.ts";
 import { readTls } from "./read-tls.ts";
 
-const authority = new Authority();
+const authority = new CertificateAuthority();
 const own = authority.issue();
 const other = authority.issue();
 const asDer = new X509Certificate(own.cert).raw;
@@ -32,7 +32,7 @@ const taken: readonly (readonly [string, Files])[] = [
 ];
 for (const [name, files] of taken) {
   test(`readTls() accepts ${name}`, (t) => {
-    const { content, validTo } = readTls(writeFiles(t, { ...own, ...files }));
+    const { content, validTo } = readTls(writePemFiles(t, { ...own, ...files }));
     assert.ok(new X509Certificate(content.cert).checkPrivateKey(createPrivateKey(content.key)));
     assert.equal(content.ca === undefined, files.ca === undefined);
     assert.equal(validTo, Date.parse(new X509Certificate(own.cert).validTo));
@@ -56,13 +56,13 @@ const refused: readonly (readonly [string, Files, RegExp])[] = [
 ];
 for (const [name, files, message] of refused) {
   test(`readTls() refuses ${name}`, (t) => {
-    const paths = writeFiles(t, { ...own, ...files });
+    const paths = writePemFiles(t, { ...own, ...files });
     assert.throws(() => readTls(paths), { code: "INVALID_ARGUMENT", message });
   });
 }
 
 test("readTls() reports a missing file and a directory", (t) => {
-  const paths = writeFiles(t, own);
+  const paths = writePemFiles(t, own);
   const isMissing = { message: 'Invalid tls-key "/nowhere/key.pem": there is no such file' };
   assert.throws(() => readTls({ ...paths, key: "/nowhere/key.pem" }), isMissing);
   const isFolder = { message: 'Invalid tls-ca "/": it is a directory' };

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
-import { writeFiles } from "../../../test/support/certificates.ts";
+import { writePemFiles } from "../../../test/support/certificates.ts";
 import { readHttpAddress } from "./ready-file.ts";
 
 test("readHttpAddress() reads a whole ready line, and ignores other content", (t) => {
-  const { file } = writeFiles(t, { file: "" });
+  const { file } = writePemFiles(t, { file: "" });
   const read = (text: string) => (writeFileSync(file, text), readHttpAddress(file));
   const property = fc.property(fc.nat(65_535), fc.nat(), fc.json(), (port, cut, other) => {
     const line = JSON.stringify({ ready: true, http: `[::]:${port}` });

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Cluster } from "ioredis";
 import { createCluster } from "redis";
-import { patient } from "../../../test/support/cluster-deadlines.ts";
+import { longTimeoutOptions } from "../../../test/support/cluster-deadlines.ts";
 import { findServer } from "../../../test/support/real-server.ts";
 import { shardedServers } from "../../../test/support/sharded-server.ts";
 import { until } from "../../../test/support/until.ts";
@@ -17,7 +17,7 @@ test("all protocols and clients of Redis Cluster see the same keys", async (t) =
   const server = await start(["--processes", "2"]);
   const { port } = await until(() => server.shards[1]);
   const ioredis = new Cluster([{ host: "127.0.0.1", port }], {
-    slotsRefreshTimeout: patient.timeoutMs,
+    slotsRefreshTimeout: longTimeoutOptions.timeoutMs,
   });
   await Promise.all([ioredis.set("a", "1"), ioredis.set("b", "2")]);
   await assert.rejects(ioredis.mget("a", "b"), /CROSSSLOT/);

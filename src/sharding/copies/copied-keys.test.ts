@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CopiedNode } from "../../../test/support/copied-node.ts";
+import { ReplicaNode } from "../../../test/support/copied-node.ts";
 import { createMaps, mapNamespaces } from "../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
@@ -11,7 +11,7 @@ test("local replicas serve reads of keys and ordered maps, and refuse writes", a
   await createMaps(all);
   for (const key of keys) await leader.keys.set(key, "old");
   for (const name of mapNamespaces) await leader.zmap(name).set("k", name);
-  const node = await CopiedNode.start(t, all, 2);
+  const node = await ReplicaNode.start(t, all, 2);
   for (const key of keys) await leader.keys.set(key, "new");
   const { engine } = node;
   const read = async () => (await Promise.all(keys.map((key) => engine.keys.get(key)))).map(String);

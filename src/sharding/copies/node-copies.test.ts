@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CopiedNode } from "../../../test/support/copied-node.ts";
+import { ReplicaNode } from "../../../test/support/copied-node.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import type { Engine } from "../../engine/engine.ts";
 
@@ -19,7 +19,7 @@ test("a query reads the local replicas of all shards, whether they are followers
   await all.until(all.engine(0).series("db").query("CREATE DATABASE db"));
   await write(all, 1);
   await all.time.advance(100);
-  const node = await CopiedNode.start(t, all, 1);
+  const node = await ReplicaNode.start(t, all, 1);
   assert.ok(await node.show());
   assert.equal(await count(all, node.engine), 30);
   await write(all, 2);
@@ -43,7 +43,7 @@ test("replicas serve no reads until each has the data that was moved to its shar
   await all.until(all.engine(0).series("db").query("CREATE DATABASE db"));
   await write(all, 1);
   await all.time.advance(100);
-  const node = await CopiedNode.start(t, all);
+  const node = await ReplicaNode.start(t, all);
   // Keys move first, so the replica of shard 2 gets the final slot map for keys, but no points.
   const { spread } = all.engine(0).seriesModels;
   const reach = spread.reach.bind(spread);

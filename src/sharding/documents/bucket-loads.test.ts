@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, keyedDocuments } from "../../../test/support/spread-buckets.ts";
 import { BALANCER_ROUND_MS } from "../placement/load-balancer.ts";
 
 /**
@@ -15,7 +15,7 @@ async function overloaded(t: TestContext) {
     ["a", 7_000],
     ["b", 5_000],
   ] as const) {
-    await db.run({ insert: bucket, documents: numbered(5) });
+    await db.run({ insert: bucket, documents: keyedDocuments(5) });
     await db.move(bucket, 1);
     for (let left = calls; left > 0; left--) await engine.documents.stats(session.context, bucket);
   }
@@ -54,6 +54,6 @@ test("the balancer skips a bucket that transactions use, and moves the next busi
 
 test("with the balancer off, new buckets stay on shard 0", async (t) => {
   const db = await BucketShards.start(t, { balancer: "off" });
-  for (const insert of "abc") await db.run({ insert, documents: numbered(1) }, 1);
+  for (const insert of "abc") await db.run({ insert, documents: keyedDocuments(1) }, 1);
   assert.deepEqual(db.stored(), [3, 0, 0]);
 });

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, keyedDocuments } from "../../../test/support/spread-buckets.ts";
 
 test("buckets leave a drained shard, and a divided bucket extends to a new shard", async (t) => {
   const db = await BucketShards.divided(t, 90);
-  await db.run({ insert: "whole", documents: numbered(10) });
+  await db.run({ insert: "whole", documents: keyedDocuments(10) });
   await db.move("whole", 2);
   await db.all.spreadOver(1);
   assert.deepEqual(db.stored(), [100, 0, 0]);
@@ -15,7 +15,7 @@ test("buckets leave a drained shard, and a divided bucket extends to a new shard
     db.stored().every((count) => count > 15),
     String(db.stored()),
   );
-  assert.deepEqual(await db.find("b", {}, 2), numbered(90));
+  assert.deepEqual(await db.find("b", {}, 2), keyedDocuments(90));
 });
 
 test("a move starts again after a restart of the meta shard", async (t) => {

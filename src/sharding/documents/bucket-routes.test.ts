@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, keyedDocuments } from "../../../test/support/spread-buckets.ts";
 import { sleep } from "../../ports/sleep.ts";
 
 const add = 'BUCKET.UPDATE b {} {"$inc":{"n":1}} ALL';
@@ -26,7 +26,7 @@ test("a transaction conflicts with a move of its bucket", async (t) => {
   await db.all.until(client.pipeline("BEGIN", add));
   await db.move("b", 2);
   assert.match(String(await db.all.until(client.call("COMMIT"))), /^-NOT_COMMITTED/);
-  assert.deepEqual(await db.find("b"), numbered(12));
+  assert.deepEqual(await db.find("b"), keyedDocuments(12));
 });
 
 test("the library's transactions and bindings write on other shards", async (t) => {
@@ -38,17 +38,19 @@ test("the library's transactions and bindings write on other shards", async (t) 
     bucket: "b",
   });
   const done = engine.transactAsync(async (tx) => {
-    await tx.bucket("b").insertMany(numbered(6));
-    await assert.rejects(tx.bucket("b").insertMany(numbered(20, 5)), { code: "ALREADY_EXISTS" });
+    await tx.bucket("b").insertMany(keyedDocuments(6));
+    await assert.rejects(tx.bucket("b").insertMany(keyedDocuments(20, 5)), {
+      code: "ALREADY_EXISTS",
+    });
   });
   await db.all.until(done);
-  for (const each of numbered(6, 6)) {
+  for (const each of keyedDocuments(6, 6)) {
     const payload = JSON.stringify(each);
     const at = db.all.time.now();
     await db.all.until(engine.events.publish({ topic: "t", id: `e${each["_id"]}`, at, payload }));
   }
   await db.all.time.advance(1_000);
-  assert.deepEqual(await db.find("b"), numbered(12));
+  assert.deepEqual(await db.find("b"), keyedDocuments(12));
 });
 
 test("EXEC does nothing if only the meta shard has no link to a bucket's shard", async (t) => {
@@ -74,9 +76,11 @@ test("a binding writes many events in one transaction, and skips those that fail
     topic: "t",
     bucket: "b",
   });
-  const published = [...numbered(300), { _id: 0 }, ...numbered(100, 300)].map((each, n) => {
-    return engine.events.publish({ topic: "t", id: `e${n}`, at, payload: JSON.stringify(each) });
-  });
+  const published = [...keyedDocuments(300), { _id: 0 }, ...keyedDocuments(100, 300)].map(
+    (each, n) => {
+      return engine.events.publish({ topic: "t", id: `e${n}`, at, payload: JSON.stringify(each) });
+    },
+  );
   await db.all.until(Promise.all(published));
   const [, records = 0] = await db.recordsOf(() => sleep(db.all.time, 500));
   assert.equal((await db.find("b")).length, 400);

@@ -1,16 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encoded } from "../../../test/support/documents-fixture.ts";
-import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
+import { BucketShards, keyedDocuments } from "../../../test/support/spread-buckets.ts";
 import { hashedKeyPattern, shardOfDocument } from "../../models/documents/placement.ts";
 
 test("a definition applies on all shards when it is acknowledged", async (t) => {
   const db = await BucketShards.divided(t, 30);
   await db.run({ collMod: "b", validator: { k: { $lt: 0 } } });
-  const refused = await db.ask({ insert: "b", documents: numbered(9, 30), ordered: false }, 1);
+  const refused = await db.ask(
+    { insert: "b", documents: keyedDocuments(9, 30), ordered: false },
+    1,
+  );
   assert.equal(refused["n"], 0);
   await db.run({ renameCollection: "global.b", to: "other.c", $db: "admin" });
-  assert.deepEqual(await db.find("c", { $db: "other" }, 2), numbered(30));
+  assert.deepEqual(await db.find("c", { $db: "other" }, 2), keyedDocuments(30));
   const client = db.all.connect(1);
   await db.all.until(client.pipeline("NAMESPACE REMOVE other", "NAMESPACE PURGE other"));
   assert.deepEqual(db.stored(), [0, 0, 0]);
@@ -38,7 +41,7 @@ test("indexing the first array on shard 0 does not change the definition on othe
   const db = await BucketShards.divided(t, 0);
   await db.run({ createIndexes: "b", indexes: [{ key: { k: 1 }, name: "k" }] });
   const layout = { shards: [0, 1, 2], key: hashedKeyPattern(["_id"]) };
-  const own = numbered(30).find((each) => shardOfDocument(layout, encoded(each)) === 0);
+  const own = keyedDocuments(30).find((each) => shardOfDocument(layout, encodeObject(each)) === 0);
   const { shard } = db.all.engine(1).shardParts;
   const { written } = shard;
   await db.run({ insert: "b", documents: [{ ...own, k: [1, 2] }] });

@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, keyOn, plantDuplicates } from "../../../test/support/spread-buckets.ts";
+import {
+  BucketShards,
+  shardKeyValueFor,
+  plantDuplicates,
+} from "../../../test/support/spread-buckets.ts";
 
 test("a move lists all duplicate ids, and succeeds once they are deleted", async (t) => {
   const db = await BucketShards.divided(t, 0, "k");
@@ -10,11 +14,11 @@ test("a move lists all duplicate ids, and succeeds once they are deleted", async
   await assert.rejects(db.move("b", "_id"), { code: "ALREADY_EXISTS" });
   assert.deepEqual(db.stored(), [3, 3, 3]);
   assert.equal((await db.find("b", { filter: { _id: 1 } })).length, 3);
-  await db.run({ delete: "b", deletes: [{ q: { k: { $ne: keyOn(1) } }, limit: 0 }] });
+  await db.run({ delete: "b", deletes: [{ q: { k: { $ne: shardKeyValueFor(1) } }, limit: 0 }] });
   await db.move("b", 0);
   assert.deepEqual(
     await db.find("b"),
-    [1, 2, 3].map((_id) => ({ _id, k: keyOn(1) })),
+    [1, 2, 3].map((_id) => ({ _id, k: shardKeyValueFor(1) })),
   );
 });
 

@@ -1,28 +1,32 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, numbered, retryable } from "../../../test/support/spread-buckets.ts";
-import type { Plain } from "../../../test/support/spread-buckets.ts";
+import {
+  BucketShards,
+  keyedDocuments,
+  retryableWriteFields,
+} from "../../../test/support/spread-buckets.ts";
+import type { PlainDocument } from "../../../test/support/spread-buckets.ts";
 
 test("an ordered insert stores nothing after a duplicate", async (t) => {
   const db = await BucketShards.divided(t, 1);
-  const documents = [...numbered(10, 1), { _id: 0 }, ...numbered(10, 11)];
+  const documents = [...keyedDocuments(10, 1), { _id: 0 }, ...keyedDocuments(10, 11)];
   const { n, writeErrors } = await db.ask({ insert: "b", documents }, 1);
-  const [{ index, keyValue }] = writeErrors as [Plain];
+  const [{ index, keyValue }] = writeErrors as [PlainDocument];
   assert.deepEqual([n, index, keyValue], [10, 10, { _id: 0 }]);
-  assert.deepEqual(await db.find("b"), numbered(11));
+  assert.deepEqual(await db.find("b"), keyedDocuments(11));
 });
 
 test("a retried insert is applied once, even if the bucket's layout has changed", async (t) => {
   const db = await BucketShards.start(t);
   for (const [round, to] of ["_id", "k", 1, "_id"].entries()) {
-    const documents = numbered(20, 20 * round);
+    const documents = keyedDocuments(20, 20 * round);
     const ordered = round % 2 === 0;
-    const command = { insert: "b", documents, ordered, ...retryable(1, round) };
+    const command = { insert: "b", documents, ordered, ...retryableWriteFields(1, round) };
     await db.run(command, 1);
     await db.move("b", to);
     assert.equal((await db.run(command, 2))["n"], 20);
   }
-  assert.deepEqual(await db.find("b"), numbered(80));
+  assert.deepEqual(await db.find("b"), keyedDocuments(80));
 });
 
 test("documents inserted without an _id are found by their generated _id", async (t) => {

@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
-import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import { BucketShards, keyedDocuments } from "../../../test/support/spread-buckets.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { must } from "../../base/assert.ts";
 import { shardOfDocument } from "../../models/documents/placement.ts";
 
 test("a query that names the shard key needs only its shard", async (t) => {
   const db = await BucketShards.divided(t, 100, "k");
   const layout = { shards: [0, 1, 2], key: documentOf({ k: 1 }) };
-  const { k } = must(numbered(10).find((each) => shardOfDocument(layout, encoded(each)) === 1));
+  const { k } = must(
+    keyedDocuments(10).find((each) => shardOfDocument(layout, encodeObject(each)) === 1),
+  );
   const plan = await db.run({ explain: { find: "b" }, verbosity: "queryPlanner" });
   assert.match(JSON.stringify(plan["queryPlanner"]), /SHARD_MERGE/);
   db.all.kill(2);

@@ -1,10 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, numbered, retryable } from "../../../test/support/spread-buckets.ts";
+import {
+  BucketShards,
+  keyedDocuments,
+  retryableWriteFields,
+} from "../../../test/support/spread-buckets.ts";
 
 test("an upsert may set the shard key", async (t) => {
   const db = await BucketShards.divided(t, 1, "k");
-  for (const { _id, k } of numbered(9, 1)) {
+  for (const { _id, k } of keyedDocuments(9, 1)) {
     await db.run({ update: "b", updates: [{ q: { _id }, u: { $set: { k } }, upsert: true }] }, 1);
     assert.deepEqual(await db.find("b", { filter: { k } }), [{ _id, k }]);
   }
@@ -12,11 +16,11 @@ test("an upsert may set the shard key", async (t) => {
 
 test("a retried delete without the key deletes one document, also after a move", async (t) => {
   const db = await BucketShards.divided(t, 20);
-  const command = { delete: "b", deletes: [{ q: {}, limit: 1 }], ...retryable(1, 1) };
+  const command = { delete: "b", deletes: [{ q: {}, limit: 1 }], ...retryableWriteFields(1, 1) };
   for (const process of [0, 1, 2]) assert.equal((await db.run(command, process))["n"], 1);
   await db.move("b", "k");
   await db.run(command);
-  assert.deepEqual(await db.find("b"), numbered(19, 1));
+  assert.deepEqual(await db.find("b"), keyedDocuments(19, 1));
 });
 
 test("identical upserts without the shard key insert one document", async (t) => {
@@ -30,13 +34,15 @@ test("concurrent sorted writes take documents in sort order across all shards", 
   const db = await BucketShards.divided(t, 90);
   const take = { findAndModify: "b", query: {}, sort: { _id: -1 }, remove: true };
   await db.all.until(Promise.all(Array.from({ length: 60 }, (_, at) => db.send(take, at % 3))));
-  assert.deepEqual(await db.find("b"), numbered(30));
+  assert.deepEqual(await db.find("b"), keyedDocuments(30));
 });
 
 test("a sorted write skips a document whose sort key another client has changed", async (t) => {
   const db = await BucketShards.divided(t, 9);
   const take = { findAndModify: "b", query: {}, sort: { k: 1, none: 1 } };
-  const takes = numbered(9).map((_, n) => db.send({ ...take, update: { $inc: { k: 10 } } }, n % 3));
+  const takes = keyedDocuments(9).map((_, n) =>
+    db.send({ ...take, update: { $inc: { k: 10 } } }, n % 3),
+  );
   await db.all.until(Promise.all(takes));
   assert.deepEqual(await db.find("b", { filter: { k: { $lt: 10 } } }), []);
 });
@@ -52,5 +58,5 @@ test("a write that is interrupted while it looks for its document writes nothing
   });
   session.context.interruptions.interrupt();
   await assert.rejects(db.all.until(Promise.resolve(deleted)), /interrupted/);
-  assert.deepEqual(await db.find("b"), numbered(9));
+  assert.deepEqual(await db.find("b"), keyedDocuments(9));
 });

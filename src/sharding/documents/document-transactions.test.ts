@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { BucketShards, retryable } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, retryableWriteFields } from "../../../test/support/spread-buckets.ts";
 import { testSeed } from "../../../test/support/torture.ts";
 import { mongoCodes } from "../../mql/mql-error.ts";
 import { sleep } from "../../ports/sleep.ts";
@@ -17,7 +17,7 @@ async function start(t: TestContext) {
   /** Resolves with the number of tries. */
   const increment = async (client: number, workMs: number): Promise<number> => {
     for (let tries = 1; ; tries++) {
-      const inside = { ...retryable(client, number++), autocommit: false };
+      const inside = { ...retryableWriteFields(client, number++), autocommit: false };
       const updates = [{ q: { _id: 0 }, u: { $inc: { n: 1 } } }];
       await db.send({ update: "b", updates, ...inside, startTransaction: true });
       await sleep(db.all.time, workMs);

@@ -1,18 +1,21 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  batchOf,
+  cursorBatchOf,
   BucketShards,
   cursorIdOf,
   errorCodeOf,
-  keyOn,
-  updateOf,
+  shardKeyValueFor,
+  updateCommand,
 } from "../../../test/support/spread-buckets.ts";
 import { mongoCodes } from "../../mql/mql-error.ts";
 
-const insertOn = (shard: number) => ({ insert: "b", documents: [{ _id: 1, k: keyOn(shard) }] });
+const insertOn = (shard: number) => ({
+  insert: "b",
+  documents: [{ _id: 1, k: shardKeyValueFor(shard) }],
+});
 const remove = (shard: number) => {
-  return { delete: "b", deletes: [{ q: { k: keyOn(shard) }, limit: 1 }] };
+  return { delete: "b", deletes: [{ q: { k: shardKeyValueFor(shard) }, limit: 1 }] };
 };
 
 test("an insert waits until another shard's insert or delete of the _id is durable", async (t) => {
@@ -35,13 +38,13 @@ test("a transaction's change events for one _id keep their order across shards",
   const db = await BucketShards.divided(t, 0, "k");
   const stream = await db.run({ aggregate: "b", pipeline: [{ $changeStream: {} }], cursor: {} });
   const transaction = db.transaction(1);
-  const replace = updateOf({ _id: 1 }, { k: keyOn(1) });
-  const update = updateOf({ _id: 1 }, { $set: { a: 1 } });
+  const replace = updateCommand({ _id: 1 }, { k: shardKeyValueFor(1) });
+  const update = updateCommand({ _id: 1 }, { $set: { a: 1 } });
   for (const command of [insertOn(2), replace, update, remove(1), insertOn(0)]) {
     assert.equal((await transaction.ask(command))["n"], 1);
   }
   await transaction.commit();
-  const events = batchOf(await db.run({ getMore: cursorIdOf(stream), collection: "b" }));
+  const events = cursorBatchOf(await db.run({ getMore: cursorIdOf(stream), collection: "b" }));
   const kinds = events.map(({ operationType }) => operationType);
   assert.deepEqual(kinds, ["insert", "replace", "update", "delete", "insert"]);
 });

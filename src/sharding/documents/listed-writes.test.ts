@@ -3,9 +3,9 @@ import { test } from "node:test";
 import {
   BucketShards,
   errorCodeOf,
-  keyOn,
-  numbered,
-  updateOf,
+  shardKeyValueFor,
+  keyedDocuments,
+  updateCommand,
 } from "../../../test/support/spread-buckets.ts";
 import { mongoCodes } from "../../mql/mql-error.ts";
 
@@ -14,15 +14,15 @@ const multi = { multi: true };
 test("a multi-document write follows a document that changes its shard while the write waits", async (t) => {
   const db = await BucketShards.start(t, { isolation: "snapshot" });
   await db.divide("b", "k");
-  await db.run({ insert: "b", documents: numbered(9) });
+  await db.run({ insert: "b", documents: keyedDocuments(9) });
   const writes = [
-    updateOf({}, { $inc: { n: 1 } }, multi),
+    updateCommand({}, { $inc: { n: 1 } }, multi),
     { delete: "b", deletes: [{ q: { n: 1 }, limit: 0 }] },
   ];
-  await db.run(updateOf({ _id: 0 }, { $set: { k: keyOn(2) } }));
+  await db.run(updateCommand({ _id: 0 }, { $set: { k: shardKeyValueFor(2) } }));
   for (const [shard, write] of writes.entries()) {
     const transaction = db.transaction(shard);
-    await transaction.ask(updateOf({ _id: 0 }, { $set: { k: keyOn(shard) } }));
+    await transaction.ask(updateCommand({ _id: 0 }, { $set: { k: shardKeyValueFor(shard) } }));
     const written = db.send(write);
     assert.ok(await db.all.waits(written));
     await transaction.commit();
@@ -41,6 +41,6 @@ test("a multi-document write sees the earlier statements of its batch, with any 
     (await db.find("b")).map(({ n }) => n),
     ids.map(() => 1),
   );
-  const invalid = await db.ask(updateOf({ n: 7 }, { $wrong: { n: 1 } }, multi));
+  const invalid = await db.ask(updateCommand({ n: 7 }, { $wrong: { n: 1 } }, multi));
   assert.equal(errorCodeOf(invalid), mongoCodes.FailedToParse);
 });

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, keyedDocuments } from "../../../test/support/spread-buckets.ts";
 import { indexEntryPrefix } from "../../models/documents/rows.ts";
 import { sleep } from "../../ports/sleep.ts";
 
 test("no request fails and no write is lost while a bucket moves", async (t) => {
   const db = await BucketShards.start(t, { delayMsMax: 2 });
-  await db.run({ insert: "b", documents: numbered(1_200) });
+  await db.run({ insert: "b", documents: keyedDocuments(1_200) });
   await db.run({ createIndexes: "b", indexes: [{ key: { n: 1 }, name: "n" }] });
   const updates = [{ q: { _id: { $lt: 9 } }, u: { $inc: { n: 1 } }, multi: true }];
   const state = { isOver: false, n: 0 };

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  batchOf,
+  cursorBatchOf,
   BucketShards,
   cursorIdOf,
-  numbered,
-  retryable,
+  keyedDocuments,
+  retryableWriteFields,
 } from "../../../test/support/spread-buckets.ts";
 
 test("a cursor keeps its state over a move, and fails when its shard restarts", async (t) => {
@@ -14,7 +14,10 @@ test("a cursor keeps its state over a move, and fails when its shard restarts", 
   const kept = await open();
   const lost = await open();
   await db.move("b", 1);
-  assert.deepEqual(batchOf(await db.run({ getMore: kept, collection: "b" })), numbered(898, 2));
+  assert.deepEqual(
+    cursorBatchOf(await db.run({ getMore: kept, collection: "b" })),
+    keyedDocuments(898, 2),
+  );
   await db.all.restart(2);
   assert.equal((await db.ask({ getMore: lost, collection: "b" }))["codeName"], "CursorKilled");
   await db.all.settle();
@@ -47,7 +50,7 @@ test("a conflict on another shard has the name of the namespace", async (t) => {
   await db.run({ shardCollection: "cms.b", key: { _id: 1 }, $db: "admin" });
   // The ids are on different shards.
   for (const _id of [1, 2, 3, 4]) {
-    const inside = { ...retryable(1, _id), autocommit: false, $db: "cms" };
+    const inside = { ...retryableWriteFields(1, _id), autocommit: false, $db: "cms" };
     await db.run({ insert: "b", documents: [{ _id }], ...inside, startTransaction: true });
     const name = `k${_id}`;
     await db.run({ createIndexes: "b", indexes: [{ key: { [name]: 1 }, name }], $db: "cms" });

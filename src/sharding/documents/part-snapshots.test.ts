@@ -1,14 +1,23 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { batchOf, BucketShards, keyOn, updateOf } from "../../../test/support/spread-buckets.ts";
+import {
+  cursorBatchOf,
+  BucketShards,
+  shardKeyValueFor,
+  updateCommand,
+} from "../../../test/support/spread-buckets.ts";
 import { must } from "../../base/assert.ts";
 
 test("a read that waits for a shard sees a moving or replaced document once", async (t) => {
   const db = await BucketShards.divided(t, 0, "k");
-  const insertOn = (shard: number) => ({ insert: "b", documents: [{ _id: 1, k: keyOn(shard) }] });
-  const remove = { delete: "b", deletes: [{ q: { k: keyOn(2) }, limit: 1 }] };
+  const insertOn = (shard: number) => ({
+    insert: "b",
+    documents: [{ _id: 1, k: shardKeyValueFor(shard) }],
+  });
+  const remove = { delete: "b", deletes: [{ q: { k: shardKeyValueFor(2) }, limit: 1 }] };
   const moves = [
-    () => db.send(updateOf({ k: keyOn(2) }, { $set: { k: keyOn(1) } }), 2),
+    () =>
+      db.send(updateCommand({ k: shardKeyValueFor(2) }, { $set: { k: shardKeyValueFor(1) } }), 2),
     () => db.send(remove, 2).then(() => db.send(insertOn(1), 2)),
   ];
   // The longer wait outlasts the first snapshot, so the read must begin again.
@@ -28,6 +37,8 @@ test("a read that waits for a shard sees a moving or replaced document once", as
     await db.all.time.advance(20);
     slow.mock.restore();
     const [found] = await db.all.until(Promise.all([read, move()]));
-    assert.deepEqual(batchOf(found), [{ _id: 1, k: keyOn(waitMs === 200 ? 2 : 1) }]);
+    assert.deepEqual(cursorBatchOf(found), [
+      { _id: 1, k: shardKeyValueFor(waitMs === 200 ? 2 : 1) },
+    ]);
   }
 });

@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, numbered, retryable } from "../../../test/support/spread-buckets.ts";
+import {
+  BucketShards,
+  keyedDocuments,
+  retryableWriteFields,
+} from "../../../test/support/spread-buckets.ts";
 import { indexEntryPrefix } from "../../models/documents/rows.ts";
 
 test("an index becomes unique only if no shard has duplicates", async (t) => {
@@ -20,7 +24,7 @@ for (const layout of [2, "k"]) {
     await db.move("b", layout);
     const indexes = [{ key: { k: 1 }, name: "k", unique: true }];
     const createAndInsert = async (number: number, k: number) => {
-      const inside = { ...retryable(1, number), autocommit: false };
+      const inside = { ...retryableWriteFields(1, number), autocommit: false };
       await db.run({ createIndexes: "b", indexes, ...inside, startTransaction: true });
       await db.run({ insert: "b", documents: [{ _id: 9, k }], ...inside });
       await db.run({ commitTransaction: 1, ...inside, $db: "admin" });
@@ -28,7 +32,7 @@ for (const layout of [2, "k"]) {
     await assert.rejects(createAndInsert(1, 3), /E11000/);
     assert.deepEqual(db.stored(indexEntryPrefix(0)), [0, 0, 0]);
     await createAndInsert(2, 9);
-    assert.deepEqual(await db.find("b", { hint: "k", sort: { k: 1 } }, 1), numbered(10));
+    assert.deepEqual(await db.find("b", { hint: "k", sort: { k: 1 } }, 1), keyedDocuments(10));
     assert.deepEqual(db.stored(indexEntryPrefix(0)), db.stored());
   });
 }

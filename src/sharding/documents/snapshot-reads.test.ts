@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  batchOf,
+  cursorBatchOf,
   BucketShards,
   cursorIdOf,
-  numbered,
-  updateOf,
+  keyedDocuments,
+  updateCommand,
 } from "../../../test/support/spread-buckets.ts";
 
 test("a cursor returns each document once, and does not delay key changes", async (t) => {
   const db = await BucketShards.divided(t, 600, "k");
   const opened = [await db.run({ find: "b", batchSize: 0 }), await db.run({ find: "b" })];
-  for (let _id = 590; _id < 600; _id++) await db.run(updateOf({ _id }, { $inc: { k: 1 } }));
+  for (let _id = 590; _id < 600; _id++) await db.run(updateCommand({ _id }, { $inc: { k: 1 } }));
   for (const first of opened) {
     const rest = await db.run({ getMore: cursorIdOf(first), collection: "b" });
-    assert.deepEqual([...batchOf(first), ...batchOf(rest)], numbered(600));
+    assert.deepEqual([...cursorBatchOf(first), ...cursorBatchOf(rest)], keyedDocuments(600));
   }
 });
 

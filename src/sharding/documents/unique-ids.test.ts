@@ -1,33 +1,36 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encoded } from "../../../test/support/documents-fixture.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import {
   BucketShards,
   errorCodeOf,
-  keyOn,
-  retryable,
-  updateOf,
+  shardKeyValueFor,
+  retryableWriteFields,
+  updateCommand,
 } from "../../../test/support/spread-buckets.ts";
-import type { Plain } from "../../../test/support/spread-buckets.ts";
+import type { PlainDocument } from "../../../test/support/spread-buckets.ts";
 import { mongoCodes } from "../../mql/mql-error.ts";
 
 const { DuplicateKey, WriteConflict } = mongoCodes;
 const upsert = { upsert: true };
-const on = (shard: number, _id: unknown = 1): Plain => ({ _id, k: keyOn(shard) });
-const insert = (...documents: Plain[]): Plain => ({ insert: "b", documents });
+const on = (shard: number, _id: unknown = 1): PlainDocument => ({
+  _id,
+  k: shardKeyValueFor(shard),
+});
+const insert = (...documents: PlainDocument[]): PlainDocument => ({ insert: "b", documents });
 
 /** Begins a serializable transaction, and returns its calls. */
 async function begin({ all }: BucketShards) {
   const session = all.engine(0).openSession();
   const coordinator = all.shards(0).coordinate(session);
   await all.until(coordinator.begin());
-  const send = async (...documents: Plain[]) => {
-    const request = { bucket: "b", documents: documents.map(encoded), isAtomic: true };
+  const send = async (...documents: PlainDocument[]) => {
+    const request = { bucket: "b", documents: documents.map(encodeObject), isAtomic: true };
     return all.engine(0).documents.insert(session.context, request);
   };
   return {
     send,
-    insert: (...documents: Plain[]) => all.until(send(...documents)),
+    insert: (...documents: PlainDocument[]) => all.until(send(...documents)),
     commit: () => all.until(coordinator.end().finally(() => coordinator.close())),
   };
 }
@@ -37,11 +40,11 @@ test("of concurrent writes that insert one _id on different shards, one succeeds
   const indexes = [{ key: { k: 1, n: 1 }, name: "on", unique: true }];
   await db.run({ createIndexes: "b", indexes });
   const $merge = { into: "b", on: ["k", "n"] };
-  const writes: ((document: Plain) => Plain)[] = [
+  const writes: ((document: PlainDocument) => PlainDocument)[] = [
     (document) => insert(document),
-    (document) => updateOf(document, document, upsert),
-    (document) => updateOf(document, { $set: { a: 1 } }, { ...upsert, multi: true }),
-    ({ _id, ...$set }) => updateOf({ _id, free: true }, { $set, $unset: { free: 1 } }, upsert),
+    (document) => updateCommand(document, document, upsert),
+    (document) => updateCommand(document, { $set: { a: 1 } }, { ...upsert, multi: true }),
+    ({ _id, ...$set }) => updateCommand({ _id, free: true }, { $set, $unset: { free: 1 } }, upsert),
     (query) => ({ findAndModify: "b", query, update: { $set: { a: 1 } }, ...upsert }),
     (each) => ({ aggregate: 1, pipeline: [{ $documents: [each] }, { $merge }], cursor: {} }),
   ];
@@ -57,7 +60,9 @@ test("concurrent upserts with one filter and different keys write one document",
   const db = await BucketShards.divided(t, 0, "k");
   for (const filter of [{ _id: 1 }, { name: "a" }]) {
     const sent = [0, 1, 2].map((shard) => {
-      return db.send(updateOf(filter, { $set: { k: keyOn(shard) }, $inc: { n: 1 } }, upsert));
+      return db.send(
+        updateCommand(filter, { $set: { k: shardKeyValueFor(shard) }, $inc: { n: 1 } }, upsert),
+      );
     });
     await db.all.until(Promise.all(sent));
     assert.deepEqual(
@@ -65,7 +70,7 @@ test("concurrent upserts with one filter and different keys write one document",
       [3],
     );
   }
-  await db.run(updateOf({ k: -1 }, [{ $set: { _id: { $rand: {} } } }], upsert));
+  await db.run(updateCommand({ k: -1 }, [{ $set: { _id: { $rand: {} } } }], upsert));
   assert.equal((await db.find("b")).length, 3);
 });
 
@@ -79,8 +84,14 @@ test("an insert stores the first valid document of an _id, also when it is retri
     [2, ordered, [2]],
   ] as const) {
     for (const process of [0, 1]) {
-      const { n, writeErrors } = await db.ask({ ...command, ...retryable(session, 1) }, process);
-      assert.deepEqual([n, (writeErrors as Plain[]).map(({ index }) => index)], [2, failed]);
+      const { n, writeErrors } = await db.ask(
+        { ...command, ...retryableWriteFields(session, 1) },
+        process,
+      );
+      assert.deepEqual(
+        [n, (writeErrors as PlainDocument[]).map(({ index }) => index)],
+        [2, failed],
+      );
     }
   }
   assert.deepEqual(await db.find("b"), [on(2), on(0, 2), on(2, 3), on(1, 4)]);
@@ -119,7 +130,7 @@ test("of serializable transactions that insert one _id, the first to commit wins
   await second.commit();
   await assert.rejects(first.commit(), { code: "CONFLICT" });
   const third = await begin(db);
-  const [generated] = (await third.insert({ k: keyOn(1) })).ids;
+  const [generated] = (await third.insert({ k: shardKeyValueFor(1) })).ids;
   await db.run(insert(on(2, generated)));
   await assert.rejects(third.commit(), { code: "CONFLICT" });
   assert.deepEqual(db.stored(), [0, 0, 2]);

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { bsonDocuments, bsonValues } from "../../../test/support/bson-values.ts";
-import { encoded } from "../../../test/support/documents-fixture.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { fromWire, toWire } from "./wire.ts";
 
 test("fromWire() returns what toWire() was given, after a link has carried it", () => {
   const property = fc.property(bsonValues(), bsonDocuments(), (value, filter) => {
-    const given = { ids: [value], filter, documents: [encodeDocument(filter), encoded({})] };
+    const given = { ids: [value], filter, documents: [encodeDocument(filter), encodeObject({})] };
     assert.deepEqual(fromWire(structuredClone(toWire(given))), given);
   });
   fc.assert(property);

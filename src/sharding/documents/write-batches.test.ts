@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, keyedDocuments } from "../../../test/support/spread-buckets.ts";
 import { lostResponseError } from "../../cluster/link.ts";
 import { sleep } from "../../ports/sleep.ts";
 
-const deletes = numbered(12).map(({ k }) => ({ q: { k }, limit: 1 }));
+const deletes = keyedDocuments(12).map(({ k }) => ({ q: { k }, limit: 1 }));
 
 for (const layout of [1, "_id"]) {
   test(`the statements of a command wait for the disk together (layout ${layout})`, async (t) => {
@@ -33,6 +33,6 @@ test("an unacknowledged write does not wait for the disk", async (t) => {
   const db = await BucketShards.divided(t, 0);
   await db.move("b", 1);
   db.holdSyncs(1);
-  await db.run({ insert: "b", documents: numbered(3), writeConcern: { w: 0 } }, 2);
+  await db.run({ insert: "b", documents: keyedDocuments(3), writeConcern: { w: 0 } }, 2);
   assert.deepEqual(db.stored(), [0, 3, 0]);
 });

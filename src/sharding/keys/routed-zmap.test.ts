@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clientIn, createMaps, entryCounts, stamping } from "../../../test/support/sharded-maps.ts";
+import {
+  connectToNamespace,
+  createMaps,
+  entryCounts,
+  versionstampCommand,
+} from "../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
 test("the library and RESP see the same ordered maps, also after a rename", async (t) => {
@@ -17,7 +22,7 @@ test("the library and RESP see the same ordered maps, also after a rename", asyn
   await assert.rejects(zmap.i64.get("a"), { code: "INVALID_ARGUMENT" });
   await all.engine(0).namespaces.move("m2", "other");
   await assert.rejects(zmap.get("a"), { code: "NOT_FOUND" });
-  assert.equal(await (await clientIn(all, "other", 1)).call("ZGET.I64 b"), "2");
+  assert.equal(await (await connectToNamespace(all, "other", 1)).call("ZGET.I64 b"), "2");
 });
 
 test("a watch ends with a change, with its signal, and when its map moves", async (t) => {
@@ -26,7 +31,7 @@ test("a watch ends with a change, with its signal, and when its map moves", asyn
   const zmap = all.engine(0).zmap("m3");
   const stop = new AbortController();
   const changed = zmap.watch("a");
-  const moved = (await clientIn(all, "m3", 1)).call("ZWATCH b");
+  const moved = (await connectToNamespace(all, "m3", 1)).call("ZWATCH b");
   const stopped = zmap.watch("c", { signal: stop.signal });
   assert.ok(await all.waits(Promise.race([changed, moved, stopped])));
   stop.abort(new Error("Enough"));
@@ -41,10 +46,14 @@ test("a watch ends with a change, with its signal, and when its map moves", asyn
 test("a transaction can combine an ordered map with documents and events, and has one stamp", async (t) => {
   const all = await SimulatedShards.start(t, { count: 4 });
   await createMaps(all);
-  const client = await clientIn(all, "m2", 1);
-  const other = await clientIn(all, "m2", 3);
+  const client = await connectToNamespace(all, "m2", 1);
+  const other = await connectToNamespace(all, "m2", 3);
   await client.call("BUCKET.CREATE b");
-  const writes = [stamping("a"), 'BUCKET.INSERT b DOCS {"n":1}', "EVENT.PUBLISH t id IN 0 x"];
+  const writes = [
+    versionstampCommand("a"),
+    'BUCKET.INSERT b DOCS {"n":1}',
+    "EVENT.PUBLISH t id IN 0 x",
+  ];
   await client.pipeline("BEGIN", "ZGETRANGE x z", ...writes);
   await other.call("ZSET y 1");
   assert.match(String(await client.call("COMMIT")), /^-NOT_COMMITTED .*y/);

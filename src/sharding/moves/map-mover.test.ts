@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { clientIn, createMaps, entryCounts, stamping } from "../../../test/support/sharded-maps.ts";
+import {
+  connectToNamespace,
+  createMaps,
+  entryCounts,
+  versionstampCommand,
+} from "../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
 import { versionOfStamp } from "../../shard/stamps.ts";
@@ -27,7 +32,7 @@ async function untilCopying(all: SimulatedShards): Promise<void> {
 
 test("a map moves while it is written to, and no command fails", async (t) => {
   const all = await filled(t);
-  const client = await clientIn(all, "m2", 1);
+  const client = await connectToNamespace(all, "m2", 1);
   await untilCopying(all);
   let count = 0;
   for (; all.shards(0).balancer.isMoving; count++) {
@@ -45,7 +50,7 @@ for (const killed of [0, 2]) {
     await all.engine(0).zmap("m2").delete("k0");
     while (!all.shards(0).routes.map.isMoving) await all.time.advance(1);
     await all.restart(killed, "power loss");
-    const client = await clientIn(all, "m2", 3);
+    const client = await connectToNamespace(all, "m2", 3);
     assert.deepEqual(await all.until(client.pipeline("ZGET k0", "ZGET k999")), [
       undefined,
       "value",
@@ -71,8 +76,8 @@ test("stamps and versions grow when a map moves to a shard with a shorter log", 
   for (const count of [1, 4, 4, 2, 1]) {
     await all.spreadOver(count);
     await all.restart(2, "power loss");
-    const client = await clientIn(all, "m2");
-    const answers = await all.until(client.pipeline(stamping("s"), "ZGET s"));
+    const client = await connectToNamespace(all, "m2");
+    const answers = await all.until(client.pipeline(versionstampCommand("s"), "ZGET s"));
     const stamp = String(answers[1]);
     assert.ok(stamp > last);
     const version = Number(await all.until(client.call("GETREADVERSION")));
@@ -91,7 +96,7 @@ test("maps that were all stored on the meta shard are read there, and then move"
   });
   await all.until(stored);
   for (const shard of [0, 1, 2, 3]) await all.restart(shard);
-  const client = await clientIn(all, "m2", 2);
+  const client = await connectToNamespace(all, "m2", 2);
   assert.equal(await all.until(client.call("ZGET k7")), "value");
   await all.until(all.shards(0).balancer.reached());
   assert.deepEqual(entryCounts(all), [0, 0, ENTRIES, 0]);
@@ -104,7 +109,7 @@ test("a map counts once for its quota, wherever it is", async (t) => {
   await all.time.advance(2_000);
   await all.spreadOver(4);
   await all.time.advance(2_000);
-  const client = await clientIn(all, "m2");
+  const client = await connectToNamespace(all, "m2");
   const set = (bytes: number) => all.until(client.call(["ZSET", "a", "x".repeat(bytes)]));
   assert.equal(await set(1_000), "OK");
   assert.match(String(await set(10_000)), /^-OOM /);

@@ -1,24 +1,29 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  asWithOne,
-  large,
-  ofHosts,
-  SpreadSeries,
-  START,
+  assertSameAsSingleShard,
+  repeatToDirectWriteSize,
+  pointPerHost,
+  SeriesShards,
+  START_SECONDS,
 } from "../../../test/support/spread-series.ts";
 import { STREAM_RESUME_MS } from "../../engine/series/standing/resume-hold.ts";
 
 const fields = 'v=1,s="a b",i=-7i,b=t';
-const body = large(ofHosts(fields, START));
+const body = repeatToDirectWriteSize(pointPerHost(fields, START_SECONDS));
 
 test("DirectWrites lets every process parse lines of known series, without the outbox", async (t) => {
-  const series = await SpreadSeries.start(t);
+  const series = await SeriesShards.start(t);
   assert.ok(await series.warmUp(body));
   for (let second = 1; second <= 6; second++) {
-    assert.equal(await series.usesOutbox(large(ofHosts(fields, START + second))), false);
+    assert.equal(
+      await series.usesOutbox(
+        repeatToDirectWriteSize(pointPerHost(fields, START_SECONDS + second)),
+      ),
+      false,
+    );
   }
-  assert.ok(await series.usesOutbox(ofHosts(fields, START + 7)), "A small body");
+  assert.ok(await series.usesOutbox(pointPerHost(fields, START_SECONDS + 7)), "A small body");
   assert.deepEqual(await series.ask("SELECT count(v), last(s), max(i), last(b) FROM m"), [
     "0 96 a b -7 true",
   ]);
@@ -29,15 +34,15 @@ test("DirectWrites produces the same reports and points as a single shard", asyn
   const lastLines = [
     "",
     "# a comment",
-    `m,host=h00 v=3i ${START + 1}`,
-    `m,host=h00 v=4 ${START - 7_200}`,
-    `m,host=h00 v=5 ${START + 700_000}`,
-    `m,host=new v=6 ${START}`,
-    `m,host=h00 w=7 ${START}`,
-    `m,host=h00 v="text" ${START}`,
+    `m,host=h00 v=3i ${START_SECONDS + 1}`,
+    `m,host=h00 v=4 ${START_SECONDS - 7_200}`,
+    `m,host=h00 v=5 ${START_SECONDS + 700_000}`,
+    `m,host=new v=6 ${START_SECONDS}`,
+    `m,host=h00 w=7 ${START_SECONDS}`,
+    `m,host=h00 v="text" ${START_SECONDS}`,
     "m,host=h00 v=",
   ];
-  await asWithOne(t, async (series) => {
+  await assertSameAsSingleShard(t, async (series) => {
     await series.ask("ALTER RETENTION POLICY autogen ON db DURATION 1h SHARD DURATION 1h");
     const reports = [];
     for (const line of lastLines) {
@@ -50,7 +55,7 @@ test("DirectWrites produces the same reports and points as a single shard", asyn
 });
 
 test("DirectWrites forgets series that are dropped", async (t) => {
-  const series = await SpreadSeries.start(t);
+  const series = await SeriesShards.start(t);
   for (const drop of ["DROP SERIES FROM m", "DROP DATABASE db; CREATE DATABASE db"]) {
     assert.ok(await series.warmUp(body));
     await series.ask(drop);
@@ -60,11 +65,11 @@ test("DirectWrites forgets series that are dropped", async (t) => {
 });
 
 test("DirectWrites overwrites older points that still wait in the outbox", async (t) => {
-  const series = await SpreadSeries.start(t);
+  const series = await SeriesShards.start(t);
   assert.ok(await series.warmUp(body));
   series.all.lives[2]?.clock.pause();
-  for (const value of [2, 3]) await series.write(ofHosts(`v=${value}`, START));
-  const written = series.post(large(ofHosts("v=4", START)));
+  for (const value of [2, 3]) await series.write(pointPerHost(`v=${value}`, START_SECONDS));
+  const written = series.post(repeatToDirectWriteSize(pointPerHost("v=4", START_SECONDS)));
   assert.ok(await series.all.waits(written));
   series.all.lives[2]?.clock.resume();
   await series.all.until(written);
@@ -72,7 +77,7 @@ test("DirectWrites overwrites older points that still wait in the outbox", async
 });
 
 test("DirectWrites does not bypass a connected stream; a disconnected stream gets a gap", async (t) => {
-  const series = await SpreadSeries.start(t);
+  const series = await SeriesShards.start(t);
   const { all } = series;
   const open = (token?: string) =>
     series.engine.series("db").stream("SELECT v FROM m", token === undefined ? {} : { token });
@@ -86,23 +91,23 @@ test("DirectWrites does not bypass a connected stream; a disconnected stream get
   await all.time.advance(STREAM_RESUME_MS + 1);
   assert.ok(await series.warmUp(body));
   const second = await open(item.token);
-  await series.write(`m,host=h05 v=8 ${START}`);
+  await series.write(`m,host=h05 v=8 ${START_SECONDS}`);
   assert.equal((await all.until(second.next())).value?.kind, "gap");
   const { value: after } = await all.until(second.next());
-  assert.deepEqual(after?.kind === "rows" && after.rows, [{ time: START * 1_000, v: 8 }]);
+  assert.deepEqual(after?.kind === "rows" && after.rows, [{ time: START_SECONDS * 1_000, v: 8 }]);
   await second.return?.();
 });
 
 test("DirectWrites does not bypass a subscription, which sends each point once", async (t) => {
   const sent: string[] = [];
-  const series = await SpreadSeries.start(t, {
+  const series = await SeriesShards.start(t, {
     count: 3,
     sendPoints: async (_destination, { lines }) => void sent.push(...lines.trim().split("\n")),
   });
   assert.ok(await series.warmUp(body));
   await series.ask("CREATE SUBSCRIPTION s ON db.autogen DESTINATIONS ALL 'http://127.0.0.1:9'");
-  const seconds = Array.from({ length: 40 }, (_, at) => START + at);
-  await series.write(seconds.map((second) => ofHosts("v=2", second)).join("\n"));
+  const seconds = Array.from({ length: 40 }, (_, at) => START_SECONDS + at);
+  await series.write(seconds.map((second) => pointPerHost("v=2", second)).join("\n"));
   await series.all.time.advance(1_000);
   assert.deepEqual([sent.length, new Set(sent).size], [480, 480]);
 });

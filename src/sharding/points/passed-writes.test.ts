@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { large, ofHosts, SpreadSeries, START } from "../../../test/support/spread-series.ts";
+import {
+  repeatToDirectWriteSize,
+  pointPerHost,
+  SeriesShards,
+  START_SECONDS,
+} from "../../../test/support/spread-series.ts";
 
 const client = "127.0.0.1:1";
 
-function writeAt(series: SpreadSeries, lines: string, { user = "default", database = "db" } = {}) {
+function writeAt(series: SeriesShards, lines: string, { user = "default", database = "db" } = {}) {
   const { users, seriesAccess } = series.all.engine(2);
   const account = users.find(user);
   const caller = (account && seriesAccess.principalOf(account)) ?? "nobody";
@@ -13,14 +18,20 @@ function writeAt(series: SpreadSeries, lines: string, { user = "default", databa
 }
 
 test("a large body of known series never reaches the meta shard; all others do", async (t) => {
-  const series = await SpreadSeries.start(t);
+  const series = await SeriesShards.start(t);
   const { seriesWrites } = series.engine;
-  assert.ok(await series.warmUp(large(ofHosts("v=1", START))));
+  assert.ok(await series.warmUp(repeatToDirectWriteSize(pointPerHost("v=1", START_SECONDS))));
   const write = t.mock.method(seriesWrites, "write");
-  assert.deepEqual(await writeAt(series, large(ofHosts("v=2", START + 1))), { message: undefined });
+  assert.deepEqual(
+    await writeAt(series, repeatToDirectWriteSize(pointPerHost("v=2", START_SECONDS + 1))),
+    { message: undefined },
+  );
   assert.equal(write.mock.callCount(), 0);
-  await writeAt(series, ofHosts("v=3", START + 2));
-  const { message } = await writeAt(series, `${large(ofHosts("v=4", START + 3))}m v=`);
+  await writeAt(series, pointPerHost("v=3", START_SECONDS + 2));
+  const { message } = await writeAt(
+    series,
+    `${repeatToDirectWriteSize(pointPerHost("v=4", START_SECONDS + 3))}m v=`,
+  );
   assert.match(message ?? "", /unable to parse/);
   assert.equal(write.mock.callCount(), 2);
   assert.deepEqual(await series.ask("SELECT count(v), sum(v) FROM m"), ["0 48 120"]);
@@ -28,8 +39,8 @@ test("a large body of known series never reaches the meta shard; all others do",
 });
 
 test("the meta shard decides whether the user may write, whatever the size", async (t) => {
-  const series = await SpreadSeries.start(t);
-  const body = large(ofHosts("v=1", START));
+  const series = await SeriesShards.start(t);
+  const body = repeatToDirectWriteSize(pointPerHost("v=1", START_SECONDS));
   assert.ok(await series.warmUp(body));
   for (const shard of [0, 2]) series.all.engine(shard).seriesAccess.requireCredentials();
   await series.ask("CREATE USER ann WITH PASSWORD 'a long password'");

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ofHosts, SpreadSeries } from "../../../test/support/spread-series.ts";
+import { pointPerHost, SeriesShards } from "../../../test/support/spread-series.ts";
 
 test("servePoints() does not let a call from a closed link overwrite newer points", async (t) => {
-  const series = await SpreadSeries.start(t);
+  const series = await SeriesShards.start(t);
   const { all } = series;
   const gate = { open: (): void => {} };
   const room = new Promise<void>((resolve) => (gate.open = resolve));
   t.mock.method(all.engine(1).seriesModels.own, "room", () => room, { times: 1 });
-  await series.write(ofHosts("v=1", 10));
+  await series.write(pointPerHost("v=1", 10));
   await all.settle();
   all.lives[1]?.host.cut();
-  await series.write(ofHosts("v=2", 10));
+  await series.write(pointPerHost("v=2", 10));
   await all.time.advance(1_000);
   gate.open();
   await all.settle();
@@ -19,7 +19,7 @@ test("servePoints() does not let a call from a closed link overwrite newer point
 });
 
 test("servePoints() fails a query whose view was lost in a restart", async (t) => {
-  const { all, engine } = await SpreadSeries.start(t);
+  const { all, engine } = await SeriesShards.start(t);
   const pace = { signal: new AbortController().signal, pause: async () => {}, clock: () => 0 };
   const views = await all.until(engine.seriesModels.points.views(pace));
   await all.restart(1);

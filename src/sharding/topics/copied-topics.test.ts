@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CopiedNode } from "../../../test/support/copied-node.ts";
+import { ReplicaNode } from "../../../test/support/copied-node.ts";
 import { Inbox, TopicShards } from "../../../test/support/spread-topics.ts";
 import type { ScopedEvents } from "../../engine/events/events-service.ts";
 
@@ -20,7 +20,7 @@ test("replicas serve the same topic reads as the leaders, and refuse changes", a
   await world.divide("divided", [0, 1, 2, 1]);
   await world.publish("whole", 5, { in: 600_000 });
   await world.publish("divided", 4_500, { in: 600_000 });
-  const node = await CopiedNode.start(t, world.all, 1);
+  const node = await ReplicaNode.start(t, world.all, 1);
   const { events } = node.engine;
   assert.ok(await node.show());
   const wanted = await world.done(all(world.events));
@@ -46,7 +46,7 @@ test("replicas serve the same topic reads as the leaders, and refuse changes", a
 test("replicas serve no reads while they disagree about a topic's location", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
-  const node = await CopiedNode.start(t, world.all);
+  const node = await ReplicaNode.start(t, world.all);
   await world.move("t", 2);
   assert.ok(await node.show());
   await node.catchUp(1);
@@ -61,7 +61,7 @@ test("a topic that leaves a replica after the refresh is not reported as empty",
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   await world.publish("t", 3, { in: 600_000 });
-  const node = await CopiedNode.start(t, world.all, 1);
+  const node = await ReplicaNode.start(t, world.all, 1);
   assert.ok(await node.show());
   await world.move("t", 2);
   const { events } = node.engine;

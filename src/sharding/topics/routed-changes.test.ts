@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
-import { replayable, seeds } from "../../../test/support/torture.ts";
+import { reportSeedOnFailure, seeds } from "../../../test/support/torture.ts";
 import { must } from "../../base/assert.ts";
 import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";
 import { sleep } from "../../ports/sleep.ts";
@@ -66,5 +66,5 @@ async function run(t: TestContext, seed: number): Promise<void> {
 
 for (const seed of seeds(1, 30)) {
   test(`transactions handle each event once, despite moves and kills, seed ${seed}`, (t) =>
-    replayable(seed, () => run(t, seed)));
+    reportSeedOnFailure(seed, () => run(t, seed)));
 }

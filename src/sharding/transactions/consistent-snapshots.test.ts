@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { batchOf, BucketShards, retryable } from "../../../test/support/spread-buckets.ts";
-import type { Plain } from "../../../test/support/spread-buckets.ts";
+import {
+  cursorBatchOf,
+  BucketShards,
+  retryableWriteFields,
+} from "../../../test/support/spread-buckets.ts";
+import type { PlainDocument } from "../../../test/support/spread-buckets.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { sleep } from "../../ports/sleep.ts";
 
@@ -20,7 +24,11 @@ async function start(t: TestContext, plan = {}) {
 }
 
 /** The commands are sent at once, as Promise.all() in a program does. All must succeed. */
-async function transact(db: BucketShards, session: Plain, commands: readonly Plain[]) {
+async function transact(
+  db: BucketShards,
+  session: PlainDocument,
+  commands: readonly PlainDocument[],
+) {
   const inside = { ...session, autocommit: false };
   const sent = commands.map((command, at) => {
     return db.send({ ...command, ...inside, ...(at === 0 && { startTransaction: true }) });
@@ -39,8 +47,8 @@ async function seenDuring(db: BucketShards, write: (number: number) => Promise<u
   const read = async (reader: number) => {
     for (let number = 0; goesOn(); number++) {
       const finds = buckets.map((find) => ({ find }));
-      const answers = await transact(db, retryable(reader, number), finds);
-      seen.push(answers.map((answer) => batchOf(answer)[0]?.["n"] as number));
+      const answers = await transact(db, retryableWriteFields(reader, number), finds);
+      seen.push(answers.map((answer) => cursorBatchOf(answer)[0]?.["n"] as number));
       await sleep(time, random.below(10));
     }
   };
@@ -55,7 +63,8 @@ async function seenDuring(db: BucketShards, write: (number: number) => Promise<u
 for (const seed of seeds(1, 20)) {
   test(`readers see whole transactions, and never conflict, seed ${seed}`, async (t) => {
     const db = await start(t, { seed, delayMsMax: 10 });
-    const write = (number: number) => transact(db, retryable(9, number), buckets.map(increment));
+    const write = (number: number) =>
+      transact(db, retryableWriteFields(9, number), buckets.map(increment));
     for (const counts of await seenDuring(db, write)) assert.equal(new Set(counts).size, 1);
   });
 
@@ -81,7 +90,7 @@ test("a process that hangs during a round delays the writes of others only brief
     if (name === "snapshots.take") all.lives[2]?.clock.pause();
     return call(name, args);
   });
-  const reading = transact(db, retryable(1, 0), [{ find: "b1" }, { find: "b2" }]);
+  const reading = transact(db, retryableWriteFields(1, 0), [{ find: "b1" }, { find: "b2" }]);
   await all.settle();
   pausing.mock.restore();
   const since = all.time.monotonic();
@@ -89,5 +98,5 @@ test("a process that hangs during a round delays the writes of others only brief
   assert.ok(all.time.monotonic() - since <= 110);
   all.lives[2]?.clock.resume();
   const [first = {}] = await all.until(reading);
-  assert.deepEqual(batchOf(first), [{ _id: 0, n: 1 }], "the round is repeated");
+  assert.deepEqual(cursorBatchOf(first), [{ _id: 0, n: 1 }], "the round is repeated");
 });

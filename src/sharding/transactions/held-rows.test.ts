@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { allOf, documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import { drainCursor, documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { BucketShards } from "../../../test/support/spread-buckets.ts";
 import type { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { must } from "../../base/assert.ts";
@@ -22,7 +22,7 @@ function on(all: SimulatedShards, shard: number, session = all.engine(shard).ope
     documents,
     session,
     insert: (...rows: Fields[]) => {
-      return settled(calls.insert(session.context, { ...own, documents: rows.map(encoded) }));
+      return settled(calls.insert(session.context, { ...own, documents: rows.map(encodeObject) }));
     },
     add: (_id: number, n: number) => {
       const filter = documentOf({ _id });
@@ -30,7 +30,7 @@ function on(all: SimulatedShards, shard: number, session = all.engine(shard).ope
       return settled(calls.update(session.context, { ...own, filter, update, isMulti: false }));
     },
     find: async (fields: Fields = {}) => {
-      return allOf(await calls.find(session.context, { ...own, filter: documentOf(fields) }));
+      return drainCursor(await calls.find(session.context, { ...own, filter: documentOf(fields) }));
     },
   };
 }

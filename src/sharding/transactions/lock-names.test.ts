@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clientIn, createMaps, stamping } from "../../../test/support/sharded-maps.ts";
+import {
+  connectToNamespace,
+  createMaps,
+  versionstampCommand,
+} from "../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import type { TestContext } from "node:test";
 import { lockStripesOf } from "./lock-names.ts";
@@ -12,14 +16,14 @@ import { lockStripesOf } from "./lock-names.ts";
 async function inDoubt(t: TestContext, ...commands: (string | string[])[]) {
   const all = await SimulatedShards.start(t, { count: 4 });
   await createMaps(all);
-  const client = await clientIn(all, "m2");
+  const client = await connectToNamespace(all, "m2");
   await client.pipeline("BEGIN", ...commands, `SET ${all.keyOn(1)} 1`);
   all.lives[1]?.clock.pause();
   const commit = client.call("COMMIT");
   await all.settle();
   await all.restart(2, "power loss");
   const waits = async (command: string | string[]): Promise<boolean> => {
-    return all.waits((await clientIn(all, "m2", 3)).call(command));
+    return all.waits((await connectToNamespace(all, "m2", 3)).call(command));
   };
   return { all, commit, waits };
 }
@@ -44,10 +48,10 @@ test("a range that was read is safe from new entries while it is prepared", asyn
 });
 
 test("a later stamp cannot commit before a prepared stamp", async (t) => {
-  const { all, waits } = await inDoubt(t, stamping("a"));
+  const { all, waits } = await inDoubt(t, versionstampCommand("a"));
   const param = Buffer.alloc(14);
   assert.ok(
     await all.waits(all.engine(0).zmap("m2").mutate("b", "SET_VERSIONSTAMPED_VALUE", param)),
   );
-  assert.ok(await waits(stamping("c")));
+  assert.ok(await waits(versionstampCommand("c")));
 });

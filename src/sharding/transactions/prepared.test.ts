@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import type { TestContext } from "node:test";
-import { closed } from "../../../test/support/pipe-client.ts";
+import { closedReply } from "../../../test/support/pipe-client.ts";
 
 /**
  * Shard 2 has prepared a write of its key. Shard 1, the commit-point shard, is paused before it
@@ -37,7 +37,7 @@ test("a prepared transaction keeps its locks over a restart, and then commits", 
 test("a prepared transaction is aborted if the commit-point shard stops before its commit", async (t) => {
   const { all, b, c, commit } = await inDoubt(t);
   await all.restart(1, "power loss");
-  assert.equal(await commit, closed);
+  assert.equal(await commit, closedReply);
   assert.deepEqual(await all.until(all.connect(2).call(`MGET ${b} ${c}`)), [undefined, undefined]);
 });
 

@@ -9,7 +9,7 @@ import type { DatasetName } from "./datasets.ts";
 import { datasets } from "./datasets.ts";
 
 /** A query with the status and body of its response. */
-export interface Answer {
+export interface QueryResponse {
   readonly dataset: DatasetName;
   readonly question: string;
   readonly status: number;
@@ -32,7 +32,11 @@ export async function writeDataset(url: string, name: DatasetName): Promise<void
 }
 
 /** Runs a query on a data set. A trailing ` -- ` comment supplies extra request parameters. */
-export async function ask(url: string, dataset: DatasetName, question: string): Promise<Answer> {
+export async function queryDataset(
+  url: string,
+  dataset: DatasetName,
+  question: string,
+): Promise<QueryResponse> {
   const [q = "", comment = ""] = question.split(/ -- /);
   const given = new URLSearchParams(comment);
   const accept = given.get("accept") ?? "application/json";
@@ -58,7 +62,10 @@ async function post(
 const tokens = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 
 /** Describes how a response differs from the expected one, or returns undefined if it matches. */
-export function difference(expected: Answer, got: Answer): string | undefined {
+export function responseDifference(
+  expected: QueryResponse,
+  got: QueryResponse,
+): string | undefined {
   if (expected.status !== got.status) return `status ${got.status}, not ${expected.status}`;
   if (expected.body === got.body) return undefined;
   const shape = (text: string): string => text.replace(tokens, "#");

@@ -388,7 +388,7 @@ function removals(): string[] {
 }
 
 /** Returns the queries in execution order. */
-export function changes(): string[] {
+export function statefulQueries(): string[] {
   return [
     ...explained(),
     ...shows(),

@@ -1,7 +1,10 @@
 /** The queries for which CronosDB deliberately differs from InfluxDB 1.6.7, grouped by reason. */
-import type { Answer } from "./ask.ts";
+import type { QueryResponse } from "./ask.ts";
 
-const reasons: readonly { readonly why: string; readonly is: (answer: Answer) => boolean }[] = [
+const reasons: readonly {
+  readonly why: string;
+  readonly is: (answer: QueryResponse) => boolean;
+}[] = [
   {
     why: "InfluxDB cannot write infinity and NaN as JSON and fails; here they are null",
     is: ({ body }) => body.startsWith("json: error calling MarshalJSON"),
@@ -61,6 +64,6 @@ const helped = new Set([
 ]);
 
 /** Returns the reason why a response may differ, or undefined if it must match. */
-export function whyDifferent(answer: Answer): string | undefined {
+export function deliberateDifferenceReason(answer: QueryResponse): string | undefined {
   return reasons.find(({ is }) => is(answer))?.why;
 }

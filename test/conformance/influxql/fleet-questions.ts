@@ -201,6 +201,6 @@ function shows(): string[] {
   ];
 }
 
-export function fleet(): string[] {
+export function fleetQueries(): string[] {
   return [...ties(), ...gaps(), ...types(), ...nested(), ...descending(), ...times(), ...shows()];
 }

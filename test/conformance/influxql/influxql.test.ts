@@ -6,26 +6,28 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withEngine } from "../../../bench/support/metrics-engines.ts";
 import { requireServer } from "../../support/real-server.ts";
-import { recordedAnswers } from "./answers.ts";
-import type { Answer } from "./ask.ts";
-import { ask, difference, writeDataset } from "./ask.ts";
+import { recordedResponses } from "./answers.ts";
+import type { QueryResponse } from "./ask.ts";
+import { queryDataset, responseDifference, writeDataset } from "./ask.ts";
 import { datasets } from "./datasets.ts";
 import type { DatasetName } from "./datasets.ts";
-import { whyDifferent } from "./deliberate.ts";
-import { questionsAbout } from "./questions.ts";
+import { deliberateDifferenceReason } from "./deliberate.ts";
+import { queriesForDataset } from "./questions.ts";
 
-const answers = recordedAnswers();
+const answers = recordedResponses();
 
 test("every query has a recorded response", () => {
   const asked = Object.keys(datasets).flatMap((name) => {
-    return questionsAbout(name as DatasetName).map((question) => `${name}: ${question}`);
+    return queriesForDataset(name as DatasetName).map((question) => `${name}: ${question}`);
   });
   const answered = answers.map(({ dataset, question }) => `${dataset}: ${question}`);
   assert.deepEqual(answered, asked);
 });
 
 test("CronosDB returns the recorded responses, except for deliberate differences", async () => {
-  const found = await withEngine("cronosdb", ({ url }) => differences(url, whyDifferent));
+  const found = await withEngine("cronosdb", ({ url }) =>
+    differences(url, deliberateDifferenceReason),
+  );
   assert.deepEqual(found, []);
 });
 
@@ -37,7 +39,7 @@ test("InfluxDB returns the recorded responses", async (t) => {
 
 async function differences(
   url: string,
-  mayDiffer: (answer: Answer) => string | undefined,
+  mayDiffer: (answer: QueryResponse) => string | undefined,
 ): Promise<string[]> {
   const found: string[] = [];
   let written: DatasetName | undefined;
@@ -46,7 +48,7 @@ async function differences(
     if (dataset !== written) await writeDataset(url, dataset);
     written = dataset;
     if (mayDiffer(expected) !== undefined) continue;
-    const why = difference(expected, await ask(url, dataset, question));
+    const why = responseDifference(expected, await queryDataset(url, dataset, question));
     if (why !== undefined) found.push(`${dataset}: ${question}\n  ${expected.body}\n  ${why}`);
   }
   return found;

@@ -3,9 +3,9 @@
  * with every field type, grouping, fill and order. InfluxDB's responses are in answers.jsonl, which
  * record-answers.ts writes.
  */
-import { changes } from "./change-questions.ts";
-import { fleet } from "./fleet-questions.ts";
-import { selections } from "./select-questions.ts";
+import { statefulQueries } from "./change-questions.ts";
+import { fleetQueries } from "./fleet-questions.ts";
+import { selectQueries } from "./select-questions.ts";
 import type { DatasetName } from "./datasets.ts";
 
 const aggregates = [
@@ -404,8 +404,13 @@ function waves(): string[] {
 }
 
 /** Returns the queries of a data set. Duplicates are removed unless the queries change state. */
-export function questionsAbout(dataset: DatasetName): readonly string[] {
-  if (dataset === "changes") return changes();
-  const more = dataset === "machines" || dataset === "gaps" ? selections(dataset) : [];
-  return [...new Set([...{ machines, gaps, names, limits, waves, fleet }[dataset](), ...more])];
+export function queriesForDataset(dataset: DatasetName): readonly string[] {
+  if (dataset === "changes") return statefulQueries();
+  const more = dataset === "machines" || dataset === "gaps" ? selectQueries(dataset) : [];
+  return [
+    ...new Set([
+      ...{ machines, gaps, names, limits, waves, fleet: fleetQueries }[dataset](),
+      ...more,
+    ]),
+  ];
 }

@@ -6,25 +6,29 @@
  */
 import { writeFileSync } from "node:fs";
 import { withEngine } from "../../../bench/support/metrics-engines.ts";
-import { answersFile } from "./answers.ts";
-import type { Answer } from "./ask.ts";
-import { ask, writeDataset } from "./ask.ts";
+import { recordedResponsesFile } from "./answers.ts";
+import type { QueryResponse } from "./ask.ts";
+import { queryDataset, writeDataset } from "./ask.ts";
 import type { DatasetName } from "./datasets.ts";
 import { datasets } from "./datasets.ts";
-import { questionsAbout } from "./questions.ts";
+import { queriesForDataset } from "./questions.ts";
 
 /** Runs all queries on a server and returns the responses. */
-export async function answersOf(url: string): Promise<Answer[]> {
-  const answers: Answer[] = [];
+export async function collectResponses(url: string): Promise<QueryResponse[]> {
+  const answers: QueryResponse[] = [];
   for (const dataset of Object.keys(datasets) as DatasetName[]) {
     await writeDataset(url, dataset);
-    for (const question of questionsAbout(dataset)) answers.push(await ask(url, dataset, question));
+    for (const question of queriesForDataset(dataset))
+      answers.push(await queryDataset(url, dataset, question));
   }
   return answers;
 }
 
 if (process.argv[1] === import.meta.filename) {
-  const answers = await withEngine("influxdb", ({ url }) => answersOf(url));
-  writeFileSync(answersFile, answers.map((answer) => `${JSON.stringify(answer)}\n`).join(""));
+  const answers = await withEngine("influxdb", ({ url }) => collectResponses(url));
+  writeFileSync(
+    recordedResponsesFile,
+    answers.map((answer) => `${JSON.stringify(answer)}\n`).join(""),
+  );
   console.log(`${answers.length} answers`);
 }

@@ -241,6 +241,6 @@ function gaps(): string[] {
 }
 
 /** Returns the additional SELECT queries of a data set. */
-export function selections(dataset: "machines" | "gaps"): readonly string[] {
+export function selectQueries(dataset: "machines" | "gaps"): readonly string[] {
   return { machines, gaps }[dataset]();
 }

@@ -1,6 +1,6 @@
 /** The forms of a request over RESP. An error reply is definite; a closed connection is not. */
-import { closed, PipeClient } from "../../support/pipe-client.ts";
-import type { Answer } from "../../support/pipe-client.ts";
+import { closedReply, PipeClient } from "../../support/pipe-client.ts";
+import type { DecodedReply } from "../../support/pipe-client.ts";
 import type { Case, Outcome, Sending } from "../case.ts";
 import type { World } from "../world/world.ts";
 import { definiteKind } from "./error-outcome.ts";
@@ -21,18 +21,18 @@ export async function connectResp(world: World, shard?: number): Promise<PipeCli
   return client;
 }
 
-function isError(answer: Answer): boolean {
+function isError(answer: DecodedReply): boolean {
   return typeof answer === "string" && /^-\D/.test(answer);
 }
 
-function outcomeOf(reply: Answer): Outcome {
-  if (reply === closed) return { kind: "unknown", reply };
+function outcomeOf(reply: DecodedReply): Outcome {
+  if (reply === closedReply) return { kind: "unknown", reply };
   if (isError(reply)) return { kind: definiteKind(String(reply)), reply };
   return { kind: "done", reply: comparable(reply) };
 }
 
 /** The order of a bucket's documents depends on its layout, which a move changes. */
-function comparable(reply: Answer): Answer {
+function comparable(reply: DecodedReply): DecodedReply {
   if (!Array.isArray(reply)) return reply;
   // The first item of a batch of documents is the id of its cursor.
   const isBatch = reply.length === 2 && Array.isArray(reply[1]) && !reply[1].some(Array.isArray);

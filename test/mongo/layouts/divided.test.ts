@@ -1,4 +1,4 @@
 /** Reruns the document tests with every bucket divided by _id. */
-import { testSuites } from "../../support/layout-suites.ts";
+import { runSuitesWithLayout } from "../../support/layout-suites.ts";
 
-testSuites("divided");
+runSuitesWithLayout("divided");

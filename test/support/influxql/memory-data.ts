@@ -36,7 +36,7 @@ const WINDOW_HOURS = 168;
 /** The number of points per batch. It is low so that even small tests span several batches. */
 const BATCH_POINTS = 5;
 
-export class MemoryData implements SelectData {
+export class MemorySelectData implements SelectData {
   readonly #policies = new Map<string, number>();
   readonly #measurements = new Map<string, MemoryMeasurement>();
   readonly #series = new Map<number, MemorySeries>();

@@ -1,5 +1,5 @@
 /**
- * Queries on the data of selectLines(), each followed by the result that InfluxDB returns. Each
+ * Queries on the data of selectTestData(), each followed by the result that InfluxDB returns. Each
  * series has a header line with its tags and columns, and then its rows. "-" is null, and times are
  * in seconds.
  */
@@ -457,7 +457,7 @@ export const selectCases: readonly (readonly string[])[] = [
 ];
 
 /** Returns ten minutes of points with gaps for three hosts, and a few points for edge cases. */
-export function selectLines(): string[] {
+export function selectTestData(): string[] {
   const lines: string[] = [];
   for (let i = 0; i < 40; i++) {
     const time = 1_600_000_020 + i * 15;

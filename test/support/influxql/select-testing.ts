@@ -15,7 +15,7 @@ export const testLimits: SelectLimits = {
 };
 
 /** Returns a context for querying database "db" of `data`, with the time fixed in late 2023. */
-export function contextOf(data: SelectData): SelectContext {
+export function testSelectContext(data: SelectData): SelectContext {
   return {
     data,
     database: "db",

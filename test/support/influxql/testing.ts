@@ -14,7 +14,7 @@ export function testCanonical(what: string, texts: readonly string[]): void {
 }
 
 /** Tests that each statement fails to parse. The messages are given without their prefix. */
-export function testRefused(what: string, cases: readonly (readonly [string, string])[]): void {
+export function testParseErrors(what: string, cases: readonly (readonly [string, string])[]): void {
   for (const [text, reason] of cases) {
     test(`${what} refuses ${text}`, () => {
       assert.throws(() => parseQuery(text), { message: `error parsing query: ${reason}` });

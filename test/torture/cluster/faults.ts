@@ -3,7 +3,7 @@ import type { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import type { LinkState } from "../../support/network-link.ts";
 import type { NodeProcess } from "../../support/node-process.ts";
 import { scenarioPause } from "../../support/scenario-pause.ts";
-import type { FragileCluster } from "./fragile-cluster.ts";
+import type { FaultInjectionCluster } from "./fragile-cluster.ts";
 
 /** Short faults end before they are detected. Long ones outlast the lease and cause a failover. */
 const shortMsMax = 1_500;
@@ -25,22 +25,22 @@ interface Fault {
   begin(): Promise<Heal | undefined>;
 }
 
-export class Faults {
-  readonly #world: FragileCluster;
+export class FaultInjector {
+  readonly #world: FaultInjectionCluster;
   readonly #random: SeededRandom;
   readonly #victims = new Set<string>();
   readonly #lasting = new Set<Promise<void>>();
-  readonly #told: string[] = [];
+  readonly #timeline: string[] = [];
   readonly #startedAt = performance.now();
 
-  constructor(world: FragileCluster, random: SeededRandom) {
+  constructor(world: FaultInjectionCluster, random: SeededRandom) {
     this.#world = world;
     this.#random = random;
   }
 
   /** The timeline of faults, for the message of a failed run. */
   get told(): string {
-    return this.#told.join("\n");
+    return this.#timeline.join("\n");
   }
 
   /** Injects faults until the signal aborts, and resolves when all of them have healed. */
@@ -68,17 +68,17 @@ export class Faults {
     const longMs = longMsMin + this.#random.below(longMsMax - longMsMin);
     const ms = isShort ? this.#random.below(shortMsMax) : longMs;
     for (const victim of victims) this.#victims.add(victim);
-    this.#tell(name);
+    this.#log(name);
     const heal = await begin();
     await scenarioPause(ms, { signal });
     await heal?.();
-    this.#tell(`healed: ${name}`);
+    this.#log(`healed: ${name}`);
     for (const victim of victims) this.#victims.delete(victim);
   }
 
-  #tell(what: string): void {
+  #log(what: string): void {
     const wall = new Date().toISOString();
-    this.#told.push(`${wall} ${(performance.now() - this.#startedAt).toFixed(0)} ms: ${what}`);
+    this.#timeline.push(`${wall} ${(performance.now() - this.#startedAt).toFixed(0)} ms: ${what}`);
   }
 
   get #leader(): NodeProcess | undefined {
@@ -197,7 +197,7 @@ export class Faults {
   }
 }
 
-type Links = FragileCluster["links"];
+type Links = FaultInjectionCluster["links"];
 
 function describe(links: Links): string {
   return links.map(describeLink).join(", ");

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { NatsCluster } from "../../support/nats-cluster.ts";
 import { NetworkLink } from "../../support/network-link.ts";
 import type { NodeProcess } from "../../support/node-process.ts";
-import { rowsOfNodes } from "../../support/node-rows.ts";
+import { hashNodeRows } from "../../support/node-rows.ts";
 import { scenarioPause } from "../../support/scenario-pause.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 
@@ -28,17 +28,17 @@ const flags = [
 ];
 
 /** The link between two processes, which are named like "node n1" and "broker n2". */
-interface Between {
+interface ProcessLink {
   readonly from: string;
   readonly to: string;
   readonly link: NetworkLink;
 }
 
-type Parts = Pick<FragileCluster, "cluster" | "links" | "offsetsMs">;
+type Parts = Pick<FaultInjectionCluster, "cluster" | "links" | "offsetsMs">;
 
-export class FragileCluster {
+export class FaultInjectionCluster {
   readonly cluster: ServerCluster;
-  readonly links: readonly Between[];
+  readonly links: readonly ProcessLink[];
   /** How far each node's clock is ahead of this process's clock. */
   readonly offsetsMs: readonly number[];
   /** The nodes that must not be restarted for now. */
@@ -56,8 +56,11 @@ export class FragileCluster {
   }
 
   /** Starts the cluster with the nats-server at `program`. `offsetsMs` needs faketime installed. */
-  static async start(program: string, offsetsMs: readonly number[]): Promise<FragileCluster> {
-    const links: Between[] = [];
+  static async start(
+    program: string,
+    offsetsMs: readonly number[],
+  ): Promise<FaultInjectionCluster> {
+    const links: ProcessLink[] = [];
     const between = async (from: string, to: string, address: string): Promise<string> => {
       const link = await NetworkLink.to(Number(address.split(":").at(-1)));
       links.push({ from, to, link });
@@ -91,7 +94,7 @@ export class FragileCluster {
       },
     });
     try {
-      return new FragileCluster({ cluster: await starting, links, offsetsMs: known }, disks);
+      return new FaultInjectionCluster({ cluster: await starting, links, offsetsMs: known }, disks);
     } catch (error) {
       await removeDisks(disks);
       throw error;
@@ -113,7 +116,7 @@ export class FragileCluster {
     const { nodes, nats } = this.cluster;
     for (const node of nodes) this.down.add(node);
     await Promise.all(nodes.map((node) => node.stop("SIGKILL")));
-    return rowsOfNodes(
+    return hashNodeRows(
       nats.addresses,
       nodes.map(({ directory }) => directory),
     );

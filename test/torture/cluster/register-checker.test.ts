@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../../src/ports/seeded-random.ts";
-import { findStale } from "./register-checker.ts";
+import { findLinearizabilityViolation } from "./register-checker.ts";
 import type { RegisterOperation } from "./register-checker.ts";
 
 /** An operation as a tuple of request time, reply time, value read and value written. */
 type Row = readonly [number, number, (string | null | undefined)?, string?];
 
 function check(...rows: readonly Row[]): string | undefined {
-  return findStale(
+  return findLinearizabilityViolation(
     rows.map(([sentAt, answeredAt, saw, wrote], at) => {
       return { name: `o${at}`, sentAt, answeredAt, saw, wrote };
     }),
@@ -18,7 +18,7 @@ function check(...rows: readonly Row[]): string | undefined {
 const write = (from: number, to: number, value: string): Row => [from, to, undefined, value];
 const never = Infinity;
 
-test("findStale() accepts linearizable histories", () => {
+test("findLinearizabilityViolation() accepts linearizable histories", () => {
   assert.equal(check(write(1, 2, "a"), [3, 4, "a"]), undefined);
   assert.equal(check(write(1, 4, "a"), [2, 3, null]), undefined, "a read during a write");
   assert.equal(check(write(1, 6, "a"), write(2, 5, "b"), [7, 8, "a"]), undefined);
@@ -27,7 +27,7 @@ test("findStale() accepts linearizable histories", () => {
   assert.equal(check([1, never, undefined, "a"], [3, 4, null]), undefined, "no effect");
 });
 
-test("findStale() finds stale, lost and duplicated values", () => {
+test("findLinearizabilityViolation() finds stale, lost and duplicated values", () => {
   const wrong: readonly (readonly Row[])[] = [
     [write(1, 2, "a"), [3, 4, null]],
     [write(1, 2, "a"), write(3, 4, "b"), [5, 6, "a"]],
@@ -58,9 +58,9 @@ function honest(random: SeededRandom, count: number): RegisterOperation[] {
   });
 }
 
-test("findStale() accepts any history of a correct register, and is fast on long ones", () => {
+test("findLinearizabilityViolation() accepts any history of a correct register, and is fast on long ones", () => {
   for (let seed = 1; seed <= 20; seed++) {
-    const found = findStale(honest(new SeededRandom(seed), 2_000));
+    const found = findLinearizabilityViolation(honest(new SeededRandom(seed), 2_000));
     assert.equal(found, undefined, `seed ${seed}`);
   }
 });

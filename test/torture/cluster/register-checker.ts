@@ -27,7 +27,9 @@ interface Possibility {
 }
 
 /** Describes the first violation, or returns undefined if the history is linearizable. */
-export function findStale(history: readonly RegisterOperation[]): string | undefined {
+export function findLinearizabilityViolation(
+  history: readonly RegisterOperation[],
+): string | undefined {
   const seen = new Set(history.map(({ saw }) => saw));
   // Drop operations without a reply whose value was never read, as they may not have happened.
   const operations = history.filter(({ answeredAt, wrote }) => {

@@ -5,7 +5,7 @@
 import type { Redis } from "ioredis";
 import type { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import { scenarioPause } from "../../support/scenario-pause.ts";
-import { findStale } from "./register-checker.ts";
+import { findLinearizabilityViolation } from "./register-checker.ts";
 import type { RegisterOperation } from "./register-checker.ts";
 import { outcomeOf } from "./visit-nodes.ts";
 
@@ -43,7 +43,7 @@ export class RegisterClients {
   /** Describes an anomaly in the history, or returns undefined if there is none. */
   anomaly(): string | undefined {
     for (const [key, history] of this.#histories) {
-      const found = findStale(history);
+      const found = findLinearizabilityViolation(history);
       if (found !== undefined) return `${key}: ${found}`;
     }
     return undefined;

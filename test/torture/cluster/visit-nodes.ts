@@ -2,14 +2,14 @@
 import { Redis } from "ioredis";
 import type { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import type { NodeProcess } from "../../support/node-process.ts";
-import { isExcusable, isReplyError } from "../../support/redis-errors.ts";
+import { isTransientReplyError, isReplyError } from "../../support/redis-errors.ts";
 import { scenarioPause } from "../../support/scenario-pause.ts";
 
 /** The command timeout. A command that times out may still have been executed. */
 const answerMsMax = 2_000;
 const restMs = 20;
 
-export interface Visitor {
+export interface VisitNodesOptions {
   readonly nodes: readonly NodeProcess[];
   readonly random: SeededRandom;
   readonly signal: AbortSignal;
@@ -17,7 +17,7 @@ export interface Visitor {
 
 /** Calls `use` with a new connection to a random node, repeatedly, until the signal aborts. */
 export async function visitNodes(
-  { nodes, random, signal }: Visitor,
+  { nodes, random, signal }: VisitNodesOptions,
   use: (redis: Redis) => Promise<void>,
 ): Promise<void> {
   for (; !signal.aborted; await scenarioPause(restMs)) {
@@ -46,14 +46,14 @@ export function connectTo(port: number): Redis {
 }
 
 /** The reply to a request, or undefined if its outcome is unknown. */
-export type Outcome = { readonly reply: unknown } | undefined;
+export type RequestOutcome = { readonly reply: unknown } | undefined;
 
 /** Awaits a reply. Returns undefined for connection and transient errors, and throws all others. */
-export async function outcomeOf(asking: Promise<unknown>): Promise<Outcome> {
+export async function outcomeOf(asking: Promise<unknown>): Promise<RequestOutcome> {
   try {
     return { reply: await asking };
   } catch (error) {
-    if (isReplyError(error) && !isExcusable(error)) throw error;
+    if (isReplyError(error) && !isTransientReplyError(error)) throw error;
     return undefined;
   }
 }

@@ -1,7 +1,11 @@
 /** Tests bindings of topics to buckets through the engine. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allOf, documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
+import {
+  drainCursor,
+  documentOf,
+  encodeObject,
+} from "../../../../test/support/documents-fixture.ts";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
 import { until, untilEqual } from "../../../../test/support/until.ts";
 import type { BindingRequest } from "./document-bindings.ts";
@@ -23,7 +27,7 @@ async function fixture() {
     await engine.events.publish(event);
   };
   const found = async (bucket = "b") => {
-    return allOf(
+    return drainCursor(
       await engine.documents.find(session.context, { bucket, sort: documentOf({ _id: 1 }) }),
     );
   };
@@ -90,14 +94,14 @@ test("due events update documents with their values", async () => {
 
 test("updates that scan many documents do not block other requests", async () => {
   const { engine, session, bind, publish } = await fixture();
-  const rows = Array.from({ length: 60_000 }, (_, at) => encoded({ _id: at, a: at }));
+  const rows = Array.from({ length: 60_000 }, (_, at) => encodeObject({ _id: at, a: at }));
   await engine.documents.insert(session.context, { bucket: "b", documents: rows });
   const filter = documentOf({ a: "$$event.payload.a" });
   await bind({ topic: "t", filter, update: documentOf({ $inc: { n: 1 } }) });
   for (let n = 0; n < 5; n++) await publish(`e${n}`, { a: 59_999 });
   const counted = async (): Promise<unknown> => {
     const request = { bucket: "b", filter: documentOf({ n: 5 }) };
-    return (await allOf(await engine.documents.find(session.context, request))).length;
+    return (await drainCursor(await engine.documents.find(session.context, request))).length;
   };
   await untilEqual(counted, 1);
   const { items } = await engine.events.listDeadLetters({ topic: "t" });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, plain } from "../../../../test/support/documents-fixture.ts";
+import { documentOf, toPlain } from "../../../../test/support/documents-fixture.ts";
 import { Binary } from "../../../bson/types.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import {
@@ -39,7 +39,7 @@ test("filterForEvent() substitutes values, never operators", () => {
     [{ $expr: { $eq: ["$a", "$$event.id"] } }, { $expr: { $eq: ["$a", "$$event.id"] } }],
   ];
   for (const [filter, expected] of cases) {
-    assert.deepEqual(plain(filterForEvent(documentOf(filter), values)), expected);
+    assert.deepEqual(toPlain(filterForEvent(documentOf(filter), values)), expected);
   }
   const missing = documentOf({ a: "$$event.payload.none" });
   assert.throws(() => filterForEvent(missing, values), /Event has no \$\$event\.payload\.none/);
@@ -47,7 +47,7 @@ test("filterForEvent() substitutes values, never operators", () => {
 
 test("updateForEvent() omits fields that the event lacks", () => {
   const update = documentOf({ $set: { a: "$$event.payload.none", b: "$$event.meta.a", c: 1 } });
-  assert.deepEqual(plain(updateForEvent(update, values)), { $set: { b: "b", c: 1 } });
+  assert.deepEqual(toPlain(updateForEvent(update, values)), { $set: { b: "b", c: 1 } });
   const pipeline = [documentOf({ $set: { a: "$$event.id" } })];
   assert.equal(updateForEvent(pipeline, values), pipeline);
   const sly = documentOf({ $push: { a: "$$event.payload.sly" } });

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ofHosts, SpreadSeries } from "../../../../test/support/spread-series.ts";
+import { pointPerHost, SeriesShards } from "../../../../test/support/spread-series.ts";
 
 const count = "SELECT count(v) FROM m";
 
 test("Outbox has the points of a transaction only if it commits", async (t) => {
-  const series = await SpreadSeries.start(t);
+  const series = await SeriesShards.start(t);
   const write = (second: number, end: () => void): Promise<void> => {
     const done = series.engine.transact((tx) => {
-      tx.series("db").write(ofHosts("v=1", second), { precision: "s" });
+      tx.series("db").write(pointPerHost("v=1", second), { precision: "s" });
       end();
     });
     return series.all.until(done);
@@ -23,11 +23,11 @@ test("Outbox has the points of a transaction only if it commits", async (t) => {
 });
 
 test("Outbox keeps points for a shard that is down, through a power loss", async (t) => {
-  const series = await SpreadSeries.start(t);
+  const series = await SeriesShards.start(t);
   const { all } = series;
   all.kill(1);
-  await series.write(ofHosts("v=1", 10));
-  await series.write(ofHosts("v=2", 10));
+  await series.write(pointPerHost("v=1", 10));
+  await series.write(pointPerHost("v=2", 10));
   assert.match(String(await all.until(series.query(count), 1_000)), /Shard 1 is not running/);
   all.kill(0, "power loss");
   await all.until(Promise.all([all.open(0), all.open(1)]));

@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { asWithOne, hosts, ofHosts, START, sum } from "../../../../test/support/spread-series.ts";
+import {
+  assertSameAsSingleShard,
+  hosts,
+  pointPerHost,
+  START_SECONDS,
+  sum,
+} from "../../../../test/support/spread-series.ts";
 import { RETENTION_FIRST_CHECK_MS } from "../statements/retention-keeper.ts";
 
 const WEEK = 7 * 86_400;
@@ -23,10 +29,10 @@ const removals = [
 
 for (const [statement, points, seriesLeft] of removals) {
   test(`each shard removes its own points for ${statement}`, async (t) => {
-    const left = await asWithOne(t, async (series) => {
-      await series.write([ofHosts("v=1", 10), ofHosts("v=3", 10, "n")].join("\n"));
+    const left = await assertSameAsSingleShard(t, async (series) => {
+      await series.write([pointPerHost("v=1", 10), pointPerHost("v=3", 10, "n")].join("\n"));
       await series.all.until(series.engine.seriesModels.points.seal());
-      await series.write(ofHosts("v=2", 2 * WEEK));
+      await series.write(pointPerHost("v=2", 2 * WEEK));
       const [shard = ""] = await series.ask("SHOW SHARDS");
       assert.deepEqual(
         await series.ask(statement.replace("SHARD 1", `SHARD ${Number.parseInt(shard)}`)),
@@ -41,10 +47,12 @@ for (const [statement, points, seriesLeft] of removals) {
 }
 
 test("each shard removes its own points when they expire", async (t) => {
-  const left = await asWithOne(t, async (series) => {
+  const left = await assertSameAsSingleShard(t, async (series) => {
     await series.ask("CREATE RETENTION POLICY short ON db DURATION 3602s REPLICATION 1 DEFAULT");
     // The one-hour window of these points expires in two seconds.
-    await series.write(`${ofHosts("v=1", START - 3_601)}\nm,host=h00 v=2 ${START}`);
+    await series.write(
+      `${pointPerHost("v=1", START_SECONDS - 3_601)}\nm,host=h00 v=2 ${START_SECONDS}`,
+    );
     assert.equal(sum(await series.stored()), hosts.length + 1);
     await series.all.time.advance(2_000);
     await series.ask("ALTER RETENTION POLICY short ON db DEFAULT");
@@ -52,5 +60,5 @@ test("each shard removes its own points when they expire", async (t) => {
     for (let steps = 0; steps < 10; steps++) await series.all.settle();
     return [...(await series.ask("SELECT v FROM m; SHOW SERIES")), sum(await series.stored())];
   });
-  assert.deepEqual(left, [`${START} 2`, "m,host=h00", 1]);
+  assert.deepEqual(left, [`${START_SECONDS} 2`, "m,host=h00", 1]);
 });

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { selectCases, selectLines } from "../../../../test/support/influxql/select-cases.ts";
-import { contextOf, runQuery } from "../../../../test/support/influxql/select-testing.ts";
-import { SpreadSeries } from "../../../../test/support/spread-series.ts";
-import { replayable, rounds, seeds } from "../../../../test/support/torture.ts";
+import { selectCases, selectTestData } from "../../../../test/support/influxql/select-cases.ts";
+import { testSelectContext, runQuery } from "../../../../test/support/influxql/select-testing.ts";
+import { SeriesShards } from "../../../../test/support/spread-series.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../../../../test/support/torture.ts";
 import { must } from "../../../base/assert.ts";
 import type { PointShards } from "../../../influxql/point-shards.ts";
 import type { SelectContext } from "../../../influxql/result.ts";
@@ -23,7 +23,7 @@ const ways: readonly Partial<SelectContext>[] = [
 
 /** The first body is sealed into blocks, the others stay in memory. */
 async function opened(t: TestContext, count: number, bodies: readonly string[]) {
-  const series = await SpreadSeries.start(t, { count });
+  const series = await SeriesShards.start(t, { count });
   const { all, engine } = series;
   const { seriesModels: models, shardParts } = engine;
   for (const [at, body] of bodies.entries()) {
@@ -35,7 +35,7 @@ async function opened(t: TestContext, count: number, bodies: readonly string[]) 
     Promise.resolve(openSelectSnapshot(parts, createPacingContext(all.time))),
   );
   assert.equal(open.shards !== undefined, count > 1);
-  const context = { ...contextOf(open.data), shards: open.shards };
+  const context = { ...testSelectContext(open.data), shards: open.shards };
   const run = (text: string, way: Partial<SelectContext> = {}): Promise<string[]> => {
     return all.until(runQuery(text, { ...context, ...way }), 0);
   };
@@ -43,7 +43,7 @@ async function opened(t: TestContext, count: number, bodies: readonly string[]) 
 }
 
 test("the views of three shards answer the cases of SELECT as one shard does", async (t) => {
-  const lines = selectLines();
+  const lines = selectTestData();
   const bodies = [0, 1].map((rest) => lines.filter((_, at) => at % 2 === rest).join("\n"));
   const one = await opened(t, 1, bodies);
   const three = await opened(t, 3, bodies);
@@ -123,7 +123,7 @@ function randomQuery(random: SeededRandom): string {
 
 for (const seed of seeds(1, 30)) {
   test(`the views of several shards answer random queries as one does, seed ${seed}`, (t) => {
-    return replayable(seed, async () => {
+    return reportSeedOnFailure(seed, async () => {
       const random = new SeededRandom(seed);
       const bodies = randomBodies(random);
       const one = await opened(t, 1, bodies);

@@ -1,17 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { asWithOne, ofHosts, SpreadSeries, START } from "../../../../test/support/spread-series.ts";
+import {
+  assertSameAsSingleShard,
+  pointPerHost,
+  SeriesShards,
+  START_SECONDS,
+} from "../../../../test/support/spread-series.ts";
 import { until } from "../../../../test/support/until.ts";
 
 test("ShardedPointStore passes late points to a continuous query, and retracts its results", async (t) => {
-  const results = await asWithOne(t, async (series) => {
+  const results = await assertSameAsSingleShard(t, async (series) => {
     const select = "SELECT sum(v) INTO sums FROM m WHERE v > 0 GROUP BY time(2s), host";
     await series.ask(`CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`);
     const seen: string[] = [];
     for (const lines of [
-      ofHosts("v=1", START + 2),
-      ofHosts("v=2", START + 3),
-      `${ofHosts("v=0", START + 2)}\n${ofHosts("v=0", START + 3)}`,
+      pointPerHost("v=1", START_SECONDS + 2),
+      pointPerHost("v=2", START_SECONDS + 3),
+      `${pointPerHost("v=0", START_SECONDS + 2)}\n${pointPerHost("v=0", START_SECONDS + 3)}`,
     ]) {
       await series.write(lines);
       await series.all.time.advance(15_000);
@@ -23,11 +28,11 @@ test("ShardedPointStore passes late points to a continuous query, and retracts i
 });
 
 test("ShardedPointStore counts the points of all shards for a quota", async (t) => {
-  const series = await SpreadSeries.start(t);
+  const series = await SeriesShards.start(t);
   const { all, engine } = series;
   await all.until(engine.limits.set({ kind: "databases", name: "db" }, { storageBytes: 9_000 }));
   // No single shard reaches the quota.
-  await series.write(ofHosts(`s="${"x".repeat(1_000)}"`, 10));
+  await series.write(pointPerHost(`s="${"x".repeat(1_000)}"`, 10));
   const admit = (): void => engine.limits.admitPoints({}, "db", Buffer.from("m v=1"));
   await all.time.advance(4_000);
   assert.throws(admit, /Limit of database db exceeded/);
@@ -38,11 +43,11 @@ test("ShardedPointStore counts the points of all shards for a quota", async (t) 
 
 test("ShardedPointStore ends a query that waits for a shard when it is killed", async (t) => {
   for (const waitsFor of ["its view", "the outbox"]) {
-    const series = await SpreadSeries.start(t);
-    await series.write(ofHosts("v=1", 10));
+    const series = await SeriesShards.start(t);
+    await series.write(pointPerHost("v=1", 10));
     await series.all.settle();
     series.all.lives[1]?.clock.pause();
-    if (waitsFor === "the outbox") await series.write(ofHosts("v=1", 20));
+    if (waitsFor === "the outbox") await series.write(pointPerHost("v=1", 20));
     const query = series.query("SELECT count(v) FROM m");
     assert.ok(await series.all.waits(query));
     const [id] = (await series.ask("SHOW QUERIES")).filter((row) => row.includes("count(v)"));
@@ -52,28 +57,28 @@ test("ShardedPointStore ends a query that waits for a shard when it is killed", 
 });
 
 test("ShardedPointStore refuses points while one disk is full, and loses none", async (t) => {
-  const series = await SpreadSeries.start(t, { count: 3, settings: { diskReserveBytes: 65_536 } });
+  const series = await SeriesShards.start(t, { count: 3, settings: { diskReserveBytes: 65_536 } });
   const disk = series.all.storages[2]?.disk ?? assert.fail();
   disk.setCapacity(disk.usedBytes + 4_000);
   await series.all.time.advance(3_000);
   // The shard checks its disk after a write, and reports the result with the next write.
   for (const value of [1, 2]) {
-    await series.write(ofHosts(`v=${value}`, 10));
+    await series.write(pointPerHost(`v=${value}`, 10));
     assert.deepEqual(await series.ask("SELECT count(v), min(v) FROM m"), [`0 12 ${value}`]);
   }
-  await assert.rejects(series.write(ofHosts("v=1", 20)), {
+  await assert.rejects(series.write(pointPerHost("v=1", 20)), {
     code: "DISK_FULL",
     message: /^Shard 2/,
   });
   assert.deepEqual(await series.ask("DROP SERIES WHERE host = 'h00'"), []);
   disk.setCapacity(2 ** 30);
   await series.all.time.advance(3_000);
-  await series.write(ofHosts("v=1", 30));
+  await series.write(pointPerHost("v=1", 30));
   assert.deepEqual(await series.ask("SELECT count(v) FROM m"), ["0 23"]);
 });
 
 test("ShardedPointStore drops a field and changes a tag's value on all shards", async (t) => {
-  const results = await asWithOne(t, async (series) => {
+  const results = await assertSameAsSingleShard(t, async (series) => {
     const lines = Array.from({ length: 12 }, (_, i) => {
       return `m,dc=a,k=${i} ${i < 9 ? `u=${2n ** 64n - 1n - BigInt(i)}u,` : ""}w=1`;
     });
@@ -87,11 +92,11 @@ test("ShardedPointStore drops a field and changes a tag's value on all shards", 
 });
 
 test("a continuous query with time_weighted_mean() fills a gap when it has ended", async (t) => {
-  const results = await asWithOne(t, async (series) => {
+  const results = await assertSameAsSingleShard(t, async (series) => {
     const select = "SELECT time_weighted_mean(v) AS w INTO means FROM m GROUP BY time(2s), host";
     await series.ask(`CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`);
     for (const second of [2, 17]) {
-      await series.write(ofHosts("v=5", START + second));
+      await series.write(pointPerHost("v=5", START_SECONDS + second));
       await series.all.time.advance(15_000);
     }
     // A run over several shards takes many event loop ticks, which the simulated clock does not

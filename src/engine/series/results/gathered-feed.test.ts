@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
-import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
+import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { FEED_BATCH_BYTES_MAX, BatchingFeedReader } from "./gathered-feed.ts";
 import { SeriesFeed } from "./series-feed.ts";
@@ -26,7 +26,7 @@ test("BatchingFeedReader combines queued writes, and advances its position after
   await write(1);
   assert.deepEqual(timesOf(await first), [1]);
   for (const time of [2, 3, 4]) await write(time);
-  await turn();
+  await nextTick();
   await clock.advance(3000);
   assert.equal(reader.position, before);
   assert.equal(reader.lagMs, 3000);
@@ -48,7 +48,7 @@ test("BatchingFeedReader combines fewer writes if they have long strings", async
   const point = { seriesId: 1, time: 1n, fields: { 0: "x".repeat(FEED_BATCH_BYTES_MAX / 64) } };
   const batch = seriesBatch(Array.from({ length: 32 }, () => point));
   for (let writes = 0; writes < 3; writes++) await shard.execute((tx) => points.write(tx, batch));
-  await turn();
+  await nextTick();
   const { value }: IteratorResult<SeriesFeedItem, undefined> = await reader.next();
   assert.equal(value?.kind === "points" && value.batches.length, 2);
 });

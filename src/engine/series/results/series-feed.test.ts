@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
-import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
+import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { logIndex } from "../../../base/ids.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
@@ -72,7 +72,7 @@ test("a reader that falls behind takes the rest from the log, in order", async (
   const times = [1, 2, 3, 4, 5, 6, 7, 8];
   for (const time of times) {
     await write(time, many);
-    await turn();
+    await nextTick();
   }
   assert.deepEqual(await take(slow, times.length), times);
   await write(9);
@@ -88,7 +88,7 @@ test("a reader's queue is limited by bytes, even with few rows", async (t) => {
     const point = { seriesId: 1, time, fields: { 0: text } };
     const batch = seriesBatch(Array.from({ length: 100 }, () => point));
     await shard.execute((tx) => points.write(tx, batch));
-    await turn();
+    await nextTick();
   };
   for (const time of [1n, 2n]) await write(time);
   assert.deepEqual([await take(slow, 1), fromLog.mock.callCount()], [[1], 0]);

@@ -1,7 +1,7 @@
 /** Tests that background work runs only while its owner has the necessary permissions. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
+import { openSeriesEngine, measurementRows } from "../../../../test/support/series-engine.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 const copy = "SELECT v INTO out..t FROM cpu GROUP BY *";
@@ -84,13 +84,13 @@ test("subscriptions and bindings pause without their owner's permissions, and mi
   assert.equal(sent.length, 1);
   users.requirePassword("root");
   await publish("2");
-  assert.equal((await rowsOf(db, "bound")).length, 1);
+  assert.equal((await measurementRows(db, "bound")).length, 1);
   assert.equal(await status("SHOW BINDINGS"), '"ann" stopped: ann may not subscribe to topic t');
   await db.ask("REVOKE READ ON db FROM ann");
   assert.equal(await status("SHOW SUBSCRIPTIONS"), '"ann" stopped: ann has no READ on db');
   await users.change("ann", ["+@event", "~t"], names);
   await db.pass(0);
-  assert.equal((await rowsOf(db, "bound")).length, 2);
+  assert.equal((await measurementRows(db, "bound")).length, 2);
   assert.equal(sent.length, 1);
   await db.ask("GRANT ALL ON db TO ann");
   assert.equal(sent.length, 2);

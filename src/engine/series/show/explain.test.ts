@@ -1,4 +1,4 @@
-import { testAnswers } from "../../../../test/support/query-fixture.ts";
+import { testQueryResults } from "../../../../test/support/query-fixture.ts";
 
 const lines = ["cpu,host=a v=1,i=2i 1", "cpu,host=b v=1 1", "mem,host=a v=1 1"].join("\n");
 const plan = (...all: readonly string[]): string => {
@@ -14,7 +14,7 @@ const cost = (shards: number, series: number, cachedValues: number): readonly st
   "SIZE OF BLOCKS: 0",
 ];
 
-testAnswers("EXPLAIN", lines, [
+testQueryResults("EXPLAIN", lines, [
   ["EXPLAIN SELECT mean(v) FROM cpu", plan("EXPRESSION: mean(v::float)", ...cost(1, 2, 2))],
   [
     "EXPLAIN SELECT max(v), host FROM /./ WHERE host = 'a' AND time > 0",

@@ -1,4 +1,4 @@
-import { testAnswers } from "../../../../test/support/query-fixture.ts";
+import { testQueryResults } from "../../../../test/support/query-fixture.ts";
 
 const lines = ["m,host=a x=1 1", "m,host=b,dc=b x=1 1", "m,dc=c y=1 1", "n,rack=1 z=1 1"];
 
@@ -13,7 +13,7 @@ function tables(...groups: readonly [name: string, tags: object, count: number][
   return `"series":${JSON.stringify(series)}`;
 }
 
-testAnswers("SHOW CARDINALITY GROUP BY", lines.join("\n"), [
+testQueryResults("SHOW CARDINALITY GROUP BY", lines.join("\n"), [
   [
     "SHOW SERIES EXACT CARDINALITY GROUP BY /o/",
     tables(

@@ -1,4 +1,4 @@
-import { testAnswers } from "../../../../test/support/query-fixture.ts";
+import { testQueryResults } from "../../../../test/support/query-fixture.ts";
 
 const lines = ["cpu,host=a v=1 1", "cpu,host=b,dc=eu v=1,w=2 1", "mem used=5i 1"].join("\n");
 const count = (name: string, value: number): string =>
@@ -6,7 +6,7 @@ const count = (name: string, value: number): string =>
 const estimated = (value: number): string =>
   `"series":[{"columns":["cardinality estimation"],"values":[[${value}]]}]`;
 
-testAnswers("SHOW CARDINALITY", lines, [
+testQueryResults("SHOW CARDINALITY", lines, [
   ["SHOW SERIES CARDINALITY", estimated(3)],
   ["SHOW MEASUREMENT CARDINALITY", estimated(2)],
   ["SHOW SERIES CARDINALITY ON nosuch", estimated(0)],

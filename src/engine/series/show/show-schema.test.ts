@@ -1,4 +1,4 @@
-import { testAnswers } from "../../../../test/support/query-fixture.ts";
+import { testQueryResults } from "../../../../test/support/query-fixture.ts";
 
 const lines = [
   'cpu,host=a v=1,s="x" 1000000000000',
@@ -7,7 +7,7 @@ const lines = [
 ].join("\n");
 const two = '"series":[{"name":"cpu","columns":["tagKey"],"values":[["dc"],["host"]]},';
 
-testAnswers("SHOW of the schema", lines, [
+testQueryResults("SHOW of the schema", lines, [
   [
     "SHOW MEASUREMENTS",
     '"series":[{"name":"measurements","columns":["name"],"values":[["cpu"],["mem"]]}]',

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openQueryFixture, testAnswers } from "../../../../test/support/query-fixture.ts";
+import { openQueryFixture, testQueryResults } from "../../../../test/support/query-fixture.ts";
 import { productVersion } from "../../../base/product-version.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
 import { serverDiagnostics } from "./server-figures.ts";
 
 const times = '"start_time","end_time","expiry_time"';
 
-testAnswers("SHOW of the server", "", [
+testQueryResults("SHOW of the server", "", [
   ["SHOW DATABASES", '"series":[{"name":"databases","columns":["name"],"values":[["db"]]}]'],
   [
     "SHOW RETENTION POLICIES",

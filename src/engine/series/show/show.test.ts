@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { asWithOne, ofHosts } from "../../../../test/support/spread-series.ts";
+import { assertSameAsSingleShard, pointPerHost } from "../../../../test/support/spread-series.ts";
 
 test("executeShow() and EXPLAIN ask all shards about points", async (t) => {
   const week = 7 * 86_400;
@@ -16,8 +16,8 @@ test("executeShow() and EXPLAIN ask all shards about points", async (t) => {
     "EXPLAIN ANALYZE SELECT mean(v) FROM m",
     "EXPLAIN ANALYZE SELECT v FROM m",
   ];
-  const answers = await asWithOne(t, async (series) => {
-    await series.write(`${ofHosts("v=1", 10)}\nn,place=x w=1 10`);
+  const answers = await assertSameAsSingleShard(t, async (series) => {
+    await series.write(`${pointPerHost("v=1", 10)}\nn,place=x w=1 10`);
     await series.all.until(series.engine.seriesModels.points.seal());
     await series.write(`m,host=h01 v=2 ${2 * week}\nm,host=h02 v=2 ${3 * week}`);
     const all: string[][] = [];

@@ -1,7 +1,7 @@
 /** Continuous queries without GROUP BY time, on a database in memory. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
+import { openSeriesEngine, measurementRows } from "../../../../test/support/series-engine.ts";
 
 const copying = "BEGIN SELECT v INTO copies FROM cpu WHERE v < 10 GROUP BY * END";
 
@@ -10,12 +10,12 @@ test("rows are copied as they are written, until the query is dropped", async ()
   await db.write("cpu,host=a v=1 1");
   await db.ask(`CREATE CONTINUOUS QUERY q ON db ${copying}`);
   await db.write("cpu,host=a v=2 2", "cpu,host=b v=3 2", "cpu,host=b v=30 3", "mem v=1 1");
-  assert.deepEqual(await rowsOf(db, "copies"), ["2 a 2", "2 b 3"]);
+  assert.deepEqual(await measurementRows(db, "copies"), ["2 a 2", "2 b 3"]);
   await db.write("cpu,host=a v=4 2", "cpu,host=a w=4 3");
-  assert.deepEqual(await rowsOf(db, "copies"), ["2 a 4", "2 b 3"]);
+  assert.deepEqual(await measurementRows(db, "copies"), ["2 a 4", "2 b 3"]);
   await db.ask("DROP CONTINUOUS QUERY q ON db");
   await db.write("cpu,host=a v=5 5");
-  assert.equal((await rowsOf(db, "copies")).length, 2);
+  assert.equal((await measurementRows(db, "copies")).length, 2);
   assert.deepEqual(db.warnings, []);
   await db.engine.close();
 });
@@ -26,7 +26,11 @@ test("BACKFILL copies existing points first, then new ones", async () => {
   await db.ask(`CREATE CONTINUOUS QUERY q ON db BACKFILL ${copying}`);
   await db.write("cpu,host=a v=4 -1");
   await db.pass(0);
-  assert.deepEqual(await rowsOf(db, "copies"), ["-10000000 a 1", "-1 a 4", "10000000 a 3"]);
+  assert.deepEqual(await measurementRows(db, "copies"), [
+    "-10000000 a 1",
+    "-1 a 4",
+    "10000000 a 3",
+  ]);
   await db.engine.close();
 });
 
@@ -37,7 +41,7 @@ test("RUN CONTINUOUS QUERY copies a span again", async () => {
   const run = "RUN CONTINUOUS QUERY q ON db";
   assert.match(await db.ask(run), /needs WHERE time/);
   assert.equal(await db.ask(`${run} WHERE time >= ${db.at(2)} AND time < ${db.at(3)}`), "");
-  assert.deepEqual(await rowsOf(db, "copies"), ["2 a 2"]);
+  assert.deepEqual(await measurementRows(db, "copies"), ["2 a 2"]);
   await db.engine.close();
 });
 
@@ -49,7 +53,7 @@ test("a rejection by the target is logged once, and copying continues", async ()
   await db.ask(`CREATE CONTINUOUS QUERY r ON db BEGIN ${others} END`);
   await db.write("cpu,host=a v=1 1");
   await db.write("cpu,host=a v=2 1");
-  assert.deepEqual(await rowsOf(db, "others"), ["1 a 2"]);
+  assert.deepEqual(await measurementRows(db, "others"), ["1 a 2"]);
   assert.equal(db.warnings.length, 1);
   assert.match(db.warnings[0] ?? "", /^Continuous query "q" on db: partial write: field type/);
   await db.engine.close();

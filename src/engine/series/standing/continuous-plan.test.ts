@@ -1,7 +1,7 @@
 /** Continuous queries, created in InfluxQL, on a database in memory. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
+import { openSeriesEngine, measurementRows } from "../../../../test/support/series-engine.ts";
 
 const minuteMs = 60_000;
 const means = "BEGIN SELECT mean(v) INTO means FROM cpu GROUP BY time(1m), * END";
@@ -11,15 +11,15 @@ test("a continuous query writes groups as they end, and again when points come l
   await db.ask(`CREATE CONTINUOUS QUERY q ON db ${means}`);
   await db.write("cpu,host=a v=1 10", "cpu,host=a v=3 20", "cpu,host=b v=5 20");
   await db.pass(minuteMs);
-  assert.deepEqual(await rowsOf(db, "means"), ["0 a 2", "0 b 5"]);
+  assert.deepEqual(await measurementRows(db, "means"), ["0 a 2", "0 b 5"]);
   await db.pass(minuteMs);
   await db.write("cpu,host=a v=8 30");
   await db.pass(minuteMs);
-  assert.deepEqual(await rowsOf(db, "means"), ["0 a 4", "0 b 5"]);
+  assert.deepEqual(await measurementRows(db, "means"), ["0 a 4", "0 b 5"]);
   await db.ask("DROP CONTINUOUS QUERY q ON db");
   await db.write("cpu,host=a v=9 190");
   await db.pass(5 * minuteMs);
-  assert.equal((await rowsOf(db, "means")).length, 2);
+  assert.equal((await measurementRows(db, "means")).length, 2);
   assert.deepEqual(db.warnings, []);
   await db.engine.close();
 });
@@ -29,7 +29,7 @@ test("BACKFILL computes existing data when a continuous query is created", async
   await db.write("cpu,host=a v=1 -600", "cpu,host=a v=2 -59", "cpu,host=a v=9 1");
   await db.ask(`CREATE CONTINUOUS QUERY q ON db BACKFILL ${means}`);
   await db.pass(0);
-  assert.deepEqual(await rowsOf(db, "means"), ["-600 a 1", "-60 a 2"]);
+  assert.deepEqual(await measurementRows(db, "means"), ["-600 a 1", "-60 a 2"]);
   await db.engine.close();
 });
 
@@ -39,7 +39,7 @@ test("RUN CONTINUOUS QUERY computes the requested range", async () => {
   await db.write("cpu,host=a v=1 -600", "cpu,host=a v=2 -540", "cpu,host=a v=4 -480");
   const between = `time >= ${db.at(-590)} AND time < ${db.at(-480)}`;
   assert.equal(await db.ask(`RUN CONTINUOUS QUERY q ON db WHERE ${between}`), "");
-  assert.deepEqual(await rowsOf(db, "means"), ["-600 a 1", "-540 a 2"]);
+  assert.deepEqual(await measurementRows(db, "means"), ["-600 a 1", "-540 a 2"]);
   assert.match(await db.ask("RUN CONTINUOUS QUERY q ON db WHERE v > 3"), /time conditions/);
   assert.match(await db.ask("RUN CONTINUOUS QUERY p ON db"), /continuous query not found: p/);
   await db.write('taken v="text" -600');
@@ -59,7 +59,7 @@ test("a continuous query over calendar months writes only completed months", asy
   const select = "SELECT sum(v) INTO months FROM cpu GROUP BY time(1M) FILL(none)";
   await db.ask(`CREATE CONTINUOUS QUERY q ON db BACKFILL BEGIN ${select} END`);
   await db.pass(0);
-  assert.equal((await rowsOf(db, "months")).length, 1);
+  assert.equal((await measurementRows(db, "months")).length, 1);
   assert.deepEqual(db.warnings, []);
   await db.engine.close();
 });
@@ -75,7 +75,7 @@ test("a continuous query counts points in flight once they are durable", async (
   await db.engine.seriesWrites.write({ database: "db", lines });
   await passed;
   await db.pass(20_000);
-  assert.deepEqual(await rowsOf(db, "counts"), ["-10 0", "0 2", "10 0"]);
+  assert.deepEqual(await measurementRows(db, "counts"), ["-10 0", "0 2", "10 0"]);
   await db.engine.close();
 });
 
@@ -90,8 +90,8 @@ test("a continuous query that writes to its own source computes each group once"
   await db.ask(query("back", "two", "one"));
   await db.write("cpu,host=a v=2 1", "one,host=a v=2 1");
   await db.pass(60_000);
-  assert.deepEqual(await rowsOf(db, "cpu"), ["0  2", "1 a 2"]);
-  assert.deepEqual(await rowsOf(db, "two"), ["0 2"]);
+  assert.deepEqual(await measurementRows(db, "cpu"), ["0  2", "1 a 2"]);
+  assert.deepEqual(await measurementRows(db, "two"), ["0 2"]);
   // Writing another field of the same measurement does not form a cycle.
   await db.ask("DROP CONTINUOUS QUERY own ON db");
   const select = "SELECT mean(v) INTO mem FROM mem GROUP BY time(10s) FILL(none)";
@@ -100,7 +100,7 @@ test("a continuous query that writes to its own source computes each group once"
   await db.pass(20_000);
   await db.write("mem v=4 62");
   await db.pass(20_000);
-  assert.deepEqual(await rowsOf(db, "mem"), ["60 3 ", "61  2", "62  4"]);
+  assert.deepEqual(await measurementRows(db, "mem"), ["60 3 ", "61  2", "62  4"]);
   await db.engine.close();
 });
 
@@ -122,7 +122,7 @@ test("with RESAMPLE, a query includes its own result as often as InfluxDB does",
   }
   for (let seconds = 0; seconds < 14; seconds++) await db.pass(1000);
   for (const [at, [resample, sum]] of Object.entries(cases).entries()) {
-    assert.deepEqual(await rowsOf(db, `m${at}`), [`0  ${sum}`, "1 a 2"], resample);
+    assert.deepEqual(await measurementRows(db, `m${at}`), [`0  ${sum}`, "1 a 2"], resample);
   }
   await db.engine.close();
 });
@@ -137,7 +137,7 @@ test("difference() and moving_average() follow a late point into the next groups
   await db.write("cpu v=3 11");
   await db.pass(10_000);
   const found = ["10 3 ", "20 -3 2", "30 0 2", "40 0 1"];
-  assert.deepEqual(await rowsOf(db, "steps"), found);
+  assert.deepEqual(await measurementRows(db, "steps"), found);
   await db.engine.close();
 });
 
@@ -175,12 +175,12 @@ test("a partly expired group keeps its result after the policy is extended", asy
   await db.ask(`CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`);
   await db.write("cpu v=1 1", "cpu v=1 2", "cpu v=1 3", `cpu v=1 ${hour}`, `cpu v=1 ${2 * hour}`);
   for (let halves = 0; halves < 7; halves++) await db.pass(30 * minuteMs + 1000);
-  assert.deepEqual(await rowsOf(db, "cpu"), ["3600 1", "7200 1"]);
+  assert.deepEqual(await measurementRows(db, "cpu"), ["3600 1", "7200 1"]);
   await db.ask("ALTER RETENTION POLICY raw ON db DURATION INF");
   await db.pass(hour * 1000);
   await db.write(`cpu v=1 ${hour + 1}`, `cpu v=1 ${2 * hour + 1}`);
   await db.pass(10_000);
-  assert.deepEqual(await rowsOf(db, "db.autogen.totals"), ["0 4", "7200 2"]);
+  assert.deepEqual(await measurementRows(db, "db.autogen.totals"), ["0 4", "7200 2"]);
   await db.engine.close();
 });
 
@@ -198,11 +198,11 @@ test("correcting a point retracts its earlier result", async () => {
   // These points stand for results of other queries and for manual writes.
   await db.write("found,host=c high=1i 0", "found,host=d high=1i 0", "found,host=a high=1i 3");
   const before = ["0 1 a 1", "0 1 b ", "0 1 c ", "0 1 d ", "10 1 b ", "3 1 a "];
-  assert.deepEqual((await rowsOf(db, "found")).toSorted(), before);
+  assert.deepEqual((await measurementRows(db, "found")).toSorted(), before);
   await db.write("cpu,host=a v=1 1", "cpu,host=b v=1 1", "cpu,host=b v=1 11");
   await db.pass(10_000);
   const after = ["0  a 1", "0  b 1", "0 1 c ", "0 1 d ", "10  b 1", "3 1 a "];
-  assert.deepEqual((await rowsOf(db, "found")).toSorted(), after);
+  assert.deepEqual((await measurementRows(db, "found")).toSorted(), after);
   assert.deepEqual(db.warnings, []);
   await db.engine.close();
 });
@@ -258,7 +258,7 @@ test("results that the target rejected are written once it takes them", async ()
   assert.equal(report?.lagMs, 30_000);
   await db.ask(help);
   await db.pass(2000);
-  assert.deepEqual(await rowsOf(db, "d"), ["0 1", "10 2.5", "20 3.5", "30 4"]);
+  assert.deepEqual(await measurementRows(db, "d"), ["0 1", "10 2.5", "20 3.5", "30 4"]);
   const [after] = db.engine.seriesWork.reports();
   assert.deepEqual([after?.lagMs, after?.error], [0, undefined]);
   await db.engine.close();
@@ -286,9 +286,9 @@ test("RUN CONTINUOUS QUERY corrects results after a DELETE, except of empty grou
   await db.pass(minuteMs);
   await db.ask("DELETE FROM cpu WHERE v = 999");
   await db.pass(minuteMs);
-  assert.deepEqual(await rowsOf(db, "means"), ["0 a 500", "0 b 999"]);
+  assert.deepEqual(await measurementRows(db, "means"), ["0 a 500", "0 b 999"]);
   await db.ask(`RUN CONTINUOUS QUERY q ON db WHERE time >= ${db.at(0)} AND time < ${db.at(60)}`);
-  assert.deepEqual(await rowsOf(db, "means"), ["0 a 1", "0 b 999"]);
+  assert.deepEqual(await measurementRows(db, "means"), ["0 a 1", "0 b 999"]);
   await db.engine.close();
 });
 
@@ -330,14 +330,14 @@ test("rows of top() and histogram() are deleted when a late point displaces them
   }
   await db.write("cpu,host=a v=2 1", "cpu,host=a v=3 2", "cpu,host=b v=15 3");
   await db.pass(20_000);
-  assert.deepEqual(await rowsOf(db, "tops"), ["2 3", "3 15"]);
-  assert.deepEqual(await rowsOf(db, "hosts"), ["1 2 a"]);
+  assert.deepEqual(await measurementRows(db, "tops"), ["2 3", "3 15"]);
+  assert.deepEqual(await measurementRows(db, "hosts"), ["1 2 a"]);
   await db.write("cpu,host=a v=9 4", "cpu,host=b v=1 3");
   await db.pass(10_000);
-  assert.deepEqual(await rowsOf(db, "tops"), ["2 3", "4 9"]);
-  assert.deepEqual(await rowsOf(db, "hosts"), ["3 1 b"]);
-  assert.equal((await rowsOf(db, "samples")).length, 1);
-  assert.deepEqual(await rowsOf(db, "bins"), ["0 0 4"]);
+  assert.deepEqual(await measurementRows(db, "tops"), ["2 3", "4 9"]);
+  assert.deepEqual(await measurementRows(db, "hosts"), ["3 1 b"]);
+  assert.equal((await measurementRows(db, "samples")).length, 1);
+  assert.deepEqual(await measurementRows(db, "bins"), ["0 0 4"]);
   assert.deepEqual(db.warnings, []);
   await db.engine.close();
 });
@@ -350,10 +350,10 @@ test("difference() keeps its result when retention has removed the window before
   await db.ask(`CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`);
   await db.write("cpu v=100 1", "cpu v=101 3601", "cpu v=103 7201");
   for (let halves = 0; halves < 7; halves++) await db.pass(30 * minuteMs + 1000);
-  assert.deepEqual(await rowsOf(db, "cpu"), ["3601 101", "7201 103"]);
+  assert.deepEqual(await measurementRows(db, "cpu"), ["3601 101", "7201 103"]);
   await db.write("cpu v=1 7000");
   await db.pass(10_000);
-  const [, ...later] = await rowsOf(db, "db.autogen.d");
+  const [, ...later] = await measurementRows(db, "db.autogen.d");
   assert.deepEqual(later, ["3600 1", "7200 1"]);
   await db.engine.close();
 });

@@ -1,7 +1,7 @@
 /** Tests results that depend on other windows, with sparse series. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
+import { openSeriesEngine, measurementRows } from "../../../../test/support/series-engine.ts";
 import type { SeriesEngine } from "../../../../test/support/series-engine.ts";
 
 const hourMs = 3_600_000;
@@ -22,10 +22,10 @@ test("difference() compares with the last window that has points, late ones too"
   await db.write("cpu v=1 1", "cpu v=5 31", "cpu v=20 3001");
   await passWindows(db, 5);
   await db.pass(hourMs);
-  assert.deepEqual(await rowsOf(db, "found"), ["30 4", "3000 15"]);
+  assert.deepEqual(await measurementRows(db, "found"), ["30 4", "3000 15"]);
   await db.write("cpu v=7 601");
   await passWindows(db, 1);
-  assert.deepEqual(await rowsOf(db, "found"), ["30 4", "600 2", "3000 13"]);
+  assert.deepEqual(await measurementRows(db, "found"), ["30 4", "600 2", "3000 13"]);
   await db.engine.close();
 });
 
@@ -56,12 +56,12 @@ test("a series without points for 1,000 windows ends, and later starts afresh", 
   };
   await backfill("steps", "difference(max(v))", "none");
   await db.pass(0);
-  assert.deepEqual(await rowsOf(db, "steps"), [`${-1003 * 3600} 1`]);
+  assert.deepEqual(await measurementRows(db, "steps"), [`${-1003 * 3600} 1`]);
   await db.ask("DELETE FROM cpu WHERE v != 1");
   await backfill("held", "max(v)", "previous");
   await db.pass(0);
   const last = `${-3 * 3600} 1`;
-  assert.deepEqual(await rowsOf(db, `held WHERE time >= ${db.at(-3 * 3600)}`), [last]);
+  assert.deepEqual(await measurementRows(db, `held WHERE time >= ${db.at(-3 * 3600)}`), [last]);
   await db.engine.close();
 });
 
@@ -73,7 +73,7 @@ test("cumulative_sum() over short windows starts again each hour", async () => {
   await db.write("cpu v=100 11");
   await passWindows(db, 1);
   const sums = ["0 1", "10 101", "20 103", "3590 107", "3600 8", "3610 24"];
-  assert.deepEqual(await rowsOf(db, "found"), sums);
+  assert.deepEqual(await measurementRows(db, "found"), sums);
   await db.engine.close();
 });
 
@@ -85,7 +85,7 @@ test("calendar months in a time zone are compared across empty months", async ()
   await db.ask(`CREATE CONTINUOUS QUERY q ON db BACKFILL BEGIN ${select} END`);
   const values = async (): Promise<unknown[]> => {
     await db.pass(2000);
-    return (await rowsOf(db, "found")).map((row) => row.split(" ")[1]);
+    return (await measurementRows(db, "found")).map((row) => row.split(" ")[1]);
   };
   assert.deepEqual(await values(), ["3"]);
   await db.write(`cpu v=3 ${-200 * day}`);

@@ -6,8 +6,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedNode } from "../../../../test/support/simulated-node.ts";
-import { replayable, rounds, seeds } from "../../../../test/support/torture.ts";
-import { turn } from "../../../../test/support/test-shard.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../../../../test/support/torture.ts";
+import { nextTick } from "../../../../test/support/test-shard.ts";
 import { must } from "../../../base/assert.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { Engine } from "../../engine.ts";
@@ -116,7 +116,7 @@ class World {
 
   async pass(ms: number): Promise<void> {
     await this.node.clock.advance(ms);
-    for (let turns = 0; turns < 10; turns++) await turn();
+    for (let turns = 0; turns < 10; turns++) await nextTick();
   }
 
   async restart(): Promise<void> {
@@ -181,5 +181,5 @@ async function run(seed: number): Promise<void> {
 }
 
 test("every result of a continuous query equals the result of the same SELECT", async () => {
-  for (const seed of seeds(1, 200)) await replayable(seed, () => run(seed));
+  for (const seed of seeds(1, 200)) await reportSeedOnFailure(seed, () => run(seed));
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
-import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
+import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { definitionKind, Definitions } from "../../../models/series/catalog/definitions.ts";
@@ -84,7 +84,7 @@ class Fixture {
   async pass(ms: number): Promise<void> {
     await this.parts.clock.advance(ms);
     for (let settling = 0; settling < 5; settling++) {
-      await turn();
+      await nextTick();
       await this.#runner.idle();
     }
   }
@@ -148,7 +148,7 @@ test("ContinuousRunner finds late points that came before a crash", async () => 
   await before.define("q", 1);
   await before.pass(5 * minuteMs);
   await before.write(2.5);
-  await turn();
+  await nextTick();
   await before.close();
   const after = await Fixture.open(before.parts);
   await after.pass(LATE_DELAY_MS);
@@ -197,9 +197,9 @@ test("ContinuousRunner limits the delay of late points after a slow run, and rep
     let end = (): void => {};
     each.slow = new Promise((resolve) => (end = resolve));
     await each.write(1);
-    await turn();
+    await nextTick();
     await each.parts.clock.advance(LATE_DELAY_MS);
-    await turn();
+    await nextTick();
     await each.parts.clock.advance(5 * minuteMs);
     end();
     await each.pass(0);

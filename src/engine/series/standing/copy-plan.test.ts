@@ -1,7 +1,7 @@
 /** Tests that retractions propagate through chains of continuous queries. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
+import { openSeriesEngine, measurementRows } from "../../../../test/support/series-engine.ts";
 
 test("a retracted copy is removed from the aggregates and copies derived from it", async () => {
   const db = await openSeriesEngine();
@@ -16,7 +16,7 @@ test("a retracted copy is removed from the aggregates and copies derived from it
   }
   const results = async (): Promise<string[][]> => {
     for (let passes = 0; passes < 4; passes++) await db.pass(10_000);
-    return [await rowsOf(db, "totals"), await rowsOf(db, "last")];
+    return [await measurementRows(db, "totals"), await measurementRows(db, "last")];
   };
   await db.write("cpu,host=a v=6 1", "cpu,host=a v=7 2", "cpu,host=b v=8 3", "cpu,host=c v=9 4");
   assert.deepEqual(await results(), [["0 30"], ["0 a 13", "0 b 8", "0 c 9"]]);

@@ -1,9 +1,9 @@
 /** Tests subscription loops on in-memory databases. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
+import { openSeriesEngine, measurementRows } from "../../../../test/support/series-engine.ts";
 import type { SeriesEngine } from "../../../../test/support/series-engine.ts";
-import { turn } from "../../../../test/support/test-shard.ts";
+import { nextTick } from "../../../../test/support/test-shard.ts";
 import type { SendPoints } from "./subscription-sender.ts";
 
 /** Servers that are reached as http://a:1 and http://b:1. */
@@ -23,7 +23,7 @@ async function openServers() {
   const pass = async (ms: number): Promise<void> => {
     await a.pass(ms);
     await b.pass(ms);
-    for (let turns = 0; turns < 50; turns++) await turn();
+    for (let turns = 0; turns < 50; turns++) await nextTick();
   };
   const close = () => Promise.all([a.engine.close(), b.engine.close()]);
   return { a, b, sent, pass, close };
@@ -62,7 +62,7 @@ test("a loop of two servers stops, and the backlog is sent when the loop is brok
   await b.ask("DROP SUBSCRIPTION s ON db.autogen");
   for (let passes = 0; passes < 6; passes++) await pass(30_000);
   assert.equal(errorOf(a), undefined);
-  assert.equal((await rowsOf(b, "m")).length, 2);
+  assert.equal((await measurementRows(b, "m")).length, 2);
   await close();
 });
 

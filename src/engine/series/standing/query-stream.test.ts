@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
-import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
+import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { logIndex } from "../../../base/ids.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
@@ -73,12 +73,12 @@ class Fixture {
       return { seriesId: 1, measurementId, time, fields: { 0: 1 } };
     });
     await this.parts.shard.execute((tx) => this.#storage.write(tx, seriesBatch(points)));
-    await turn();
+    await nextTick();
   }
 
   async pass(ms: number): Promise<void> {
     await this.parts.clock.advance(ms);
-    await turn();
+    await nextTick();
   }
 
   taken(): string[] {
@@ -109,8 +109,8 @@ test("streamQuery resumes from a token", async () => {
   const each = await Fixture.open();
   for (const rows of [[0], [0, 1], [0, 1, 2]]) await each.write(rows);
   each.follow(false, 1);
-  await turn();
-  await turn();
+  await nextTick();
+  await nextTick();
   assert.deepEqual(each.taken(), ["rows 2", "rows 3"]);
   assert.equal(each.lastToken, "3");
 });
@@ -155,11 +155,11 @@ test("streamQuery ends when its loop exits, and when the shard closes", async ()
   each.follow(true);
   await each.write([0.5]);
   await each.stream?.return?.();
-  await turn();
+  await nextTick();
   assert.deepEqual(each.taken(), ["end"]);
   each.follow(false);
   await each.parts.shard.close();
-  await turn();
+  await nextTick();
   assert.deepEqual(each.taken(), ["end"]);
 });
 

@@ -1,7 +1,7 @@
 /** Subscriptions and bindings, created in InfluxQL, on a database in memory. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
+import { openSeriesEngine, measurementRows } from "../../../../test/support/series-engine.ts";
 
 test("a subscription sends the points of its policy that pass its filter", async () => {
   const sent: string[] = [];
@@ -27,7 +27,7 @@ test("a binding makes points of due events", async () => {
   const payload = Buffer.from(JSON.stringify({ celsius: 21.5 }));
   await db.engine.events.publish({ topic: "readings", id: "1", at, payload, meta: { room: "x" } });
   await db.pass(2000);
-  assert.deepEqual(await rowsOf(db, "temps"), ["1 21.5 x"]);
+  assert.deepEqual(await measurementRows(db, "temps"), ["1 21.5 x"]);
   assert.match(await db.ask("SHOW BINDINGS"), /CREATE BINDING/);
   await db.ask("DROP BINDING b ON db");
   assert.deepEqual(db.warnings, []);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
+import { openSeriesEngine, measurementRows } from "../../../../test/support/series-engine.ts";
 import type { SeriesEngine } from "../../../../test/support/series-engine.ts";
 
 async function copying(...selects: readonly string[]): Promise<SeriesEngine> {
@@ -21,7 +21,7 @@ test("a copy is deleted when its point no longer matches, and other columns stay
   await write(db, "cpu,host=a v=7 1", "cpu,host=a v=8 2", "cpu,host=a v=9 3", "cpu,host=b v=7 1");
   await write(db, "copies,host=a note=1 3");
   await write(db, "cpu,host=a v=1 1", "cpu,host=a v=1 3");
-  assert.deepEqual(await rowsOf(db, "copies"), ["1 b  7", "2 a  8", "3 a 1 "]);
+  assert.deepEqual(await measurementRows(db, "copies"), ["1 b  7", "2 a  8", "3 a 1 "]);
   assert.deepEqual(db.warnings, []);
   await db.engine.close();
 });
@@ -30,9 +30,9 @@ test("a copy stays when a write has only other fields of its point", async () =>
   const db = await copying("SELECT v INTO copies FROM cpu WHERE v > 5 AND w = 1 GROUP BY *");
   await write(db, "cpu v=7,w=1 1");
   await write(db, "cpu other=1 1");
-  assert.deepEqual(await rowsOf(db, "copies"), ["1 7"]);
+  assert.deepEqual(await measurementRows(db, "copies"), ["1 7"]);
   await write(db, "cpu w=0 1");
-  assert.deepEqual(await rowsOf(db, "copies"), []);
+  assert.deepEqual(await measurementRows(db, "copies"), []);
   await db.engine.close();
 });
 
@@ -44,6 +44,6 @@ test("values that other series or queries copy to the same point are kept", asyn
   await write(db, "cpu,host=a v=200 1", "cpu,host=a v=-1 2", "cpu,host=a v=300 3");
   await write(db, "cpu,host=b v=50 1", "cpu,host=b v=50 2", "cpu,host=b v=400 3");
   await write(db, "cpu,host=b v=50 3");
-  assert.deepEqual(await rowsOf(db, "alarms"), ["1 200", "2 -1", "3 300"]);
+  assert.deepEqual(await measurementRows(db, "alarms"), ["1 200", "2 -1", "3 300"]);
   await db.engine.close();
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
-import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
+import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { definitionKind, Definitions } from "../../../models/series/catalog/definitions.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
@@ -70,7 +70,7 @@ class Fixture {
 
   async pass(ms: number): Promise<void> {
     await this.parts.clock.advance(ms);
-    for (let settling = 0; settling < 5; settling++) await turn();
+    for (let settling = 0; settling < 5; settling++) await nextTick();
   }
 
   taken(): string[] {

@@ -1,11 +1,11 @@
-import { testAnswers } from "../../../../test/support/query-fixture.ts";
+import { testQueryResults } from "../../../../test/support/query-fixture.ts";
 
 const create = (name: string, select: string): string =>
   `CREATE CONTINUOUS QUERY ${name} ON db BEGIN ${select} END`;
 const circle =
   '"error":"a continuous query without GROUP BY time(...) cannot write into what it reads"';
 
-testAnswers("CREATE CONTINUOUS QUERY", "m v=1 1", [
+testQueryResults("CREATE CONTINUOUS QUERY", "m v=1 1", [
   [create("means", "SELECT mean(v) INTO n FROM m GROUP BY time(1m)"), ""],
   [create("q", "SELECT v INTO nosuch..n FROM m"), '"error":"database not found: nosuch"'],
   [create("q", "SELECT v INTO m FROM m"), circle],

@@ -1,10 +1,10 @@
-import { testAnswers } from "../../../../test/support/query-fixture.ts";
+import { testQueryResults } from "../../../../test/support/query-fixture.ts";
 
 const select = "SELECT max(v) INTO t FROM m GROUP BY time(1h)";
 const query = `CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`;
 const shown = query.replace("INTO t FROM m", "INTO db.autogen.t FROM db.autogen.m");
 
-testAnswers("definitions", "m v=1 1", [
+testQueryResults("definitions", "m v=1 1", [
   ['CREATE DATABASE ""', '"error":"invalid name"'],
   ["CREATE DATABASE d WITH DURATION 3d NAME p", ""],
   [

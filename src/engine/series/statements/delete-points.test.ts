@@ -1,4 +1,4 @@
-import { testAnswers } from "../../../../test/support/query-fixture.ts";
+import { testQueryResults } from "../../../../test/support/query-fixture.ts";
 
 const lines = [
   "m,h=a v=1,w=1i 1000000000",
@@ -10,7 +10,7 @@ const lines = [
 const rows = (...all: readonly string[]): string =>
   `"series":[{"name":"m","columns":["time","v"],"values":[${all.join(",")}]}]`;
 
-testAnswers("DELETE of points", lines, [
+testQueryResults("DELETE of points", lines, [
   ["DELETE FROM m WHERE time < 2000000000 AND h = 'a'", ""],
   ["SELECT v FROM m", rows("[1000000000,3]", "[2000000000,2]", "[3000000000,4]")],
   ["DELETE FROM m WHERE v > 3.5", ""],

@@ -1,4 +1,4 @@
-import { testAnswers } from "../../../../test/support/query-fixture.ts";
+import { testQueryResults } from "../../../../test/support/query-fixture.ts";
 
 const week = 7 * 86_400;
 const at = (seconds: number): string => `${seconds}000000000`;
@@ -11,7 +11,7 @@ const lines = [
 const keys = (...all: readonly string[]): string =>
   `"series":[{"columns":["key"],"values":[${all.map((key) => `["${key}"]`).join(",")}]}]`;
 
-testAnswers("DROP SHARD", lines.join("\n"), [
+testQueryResults("DROP SHARD", lines.join("\n"), [
   ["DROP SHARD 99", ""],
   ["SHOW SERIES", keys("m,h=a", "m,h=b", "n")],
   ["DROP SHARD 1", ""],

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openQueryFixture, testAnswers } from "../../../../test/support/query-fixture.ts";
+import { openQueryFixture, testQueryResults } from "../../../../test/support/query-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { beginMeasurementChange, measurementsWithPendingChanges } from "./pending-changes.ts";
 import { RETENTION_FIRST_CHECK_MS, RetentionEnforcer } from "./retention-keeper.ts";
@@ -11,7 +11,7 @@ const table = (columns: string, rows: string): string => {
   return `"series":[{"name":"m","columns":${JSON.stringify(columns.split(" "))},"values":${rows}}]`;
 };
 
-testAnswers("DROP FIELD", lines, [
+testQueryResults("DROP FIELD", lines, [
   ["ALTER MEASUREMENT m DROP FIELD w", ""],
   ["SELECT * FROM m", table("time h v", '[[1,"a",1],[1,"b",3],[3,"b",4]]')],
   ["SHOW FIELD KEYS", table("fieldKey fieldType", '[["v","float"]]')],
@@ -22,7 +22,7 @@ testAnswers("DROP FIELD", lines, [
   ["SHOW MEASUREMENTS", ""],
 ]);
 
-testAnswers("RENAME TAG … VALUE", lines, [
+testQueryResults("RENAME TAG … VALUE", lines, [
   ["ALTER MEASUREMENT m RENAME TAG h VALUE 'a' TO 'b'", ""],
   ["SELECT v, w FROM m WHERE h = 'b'", table("time v w", "[[1,1,1],[2,null,2],[3,4,null]]")],
   ["ALTER MEASUREMENT m RENAME TAG h VALUE 'c' TO ''", ""],

@@ -1,10 +1,10 @@
-import { testAnswers } from "../../../../test/support/query-fixture.ts";
+import { testQueryResults } from "../../../../test/support/query-fixture.ts";
 
 const lines = ["m,h=a v=1 1", "m,h=b v=2 1", "n,h=a v=3 1", "o v=4 1"].join("\n");
 const keys = (...all: readonly string[]): string =>
   `"series":[{"columns":["key"],"values":[${all.map((key) => `["${key}"]`).join(",")}]}]`;
 
-testAnswers("deletes", lines, [
+testQueryResults("deletes", lines, [
   ["DROP SERIES FROM m WHERE h = 'a'", ""],
   ["SHOW SERIES", keys("m,h=b", "n,h=a", "o")],
   ["SELECT v FROM m", '"series":[{"name":"m","columns":["time","v"],"values":[[1,2]]}]'],

@@ -1,7 +1,7 @@
 /** Tests that continuous queries and bindings follow a renamed measurement. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSeriesEngine, rowsOf } from "../../../../test/support/series-engine.ts";
+import { openSeriesEngine, measurementRows } from "../../../../test/support/series-engine.ts";
 
 test("renaming a measurement updates the definitions that read or write it", async () => {
   const db = await openSeriesEngine();
@@ -20,9 +20,9 @@ test("renaming a measurement updates the definitions that read or write it", asy
   assert.doesNotMatch(await db.ask(rename), /error/);
   await db.write("load,host=a v=2 2");
   await db.pass(10_000);
-  assert.deepEqual(await rowsOf(db, "tops"), ["0 2"]);
-  assert.deepEqual(await rowsOf(db, "copies"), ["1 1", "2 2"]);
-  assert.deepEqual(await rowsOf(db, "both"), ["0 2"]);
+  assert.deepEqual(await measurementRows(db, "tops"), ["0 2"]);
+  assert.deepEqual(await measurementRows(db, "copies"), ["1 1", "2 2"]);
+  assert.deepEqual(await measurementRows(db, "both"), ["0 2"]);
   const queries = await db.ask("SHOW CONTINUOUS QUERIES");
   assert.match(queries, /INTO db.autogen.cpu.\[host\] FROM \(SELECT v FROM db.autogen.load\)/);
   assert.match(await db.ask("SHOW BINDINGS"), /INTO [^ ]*load/);

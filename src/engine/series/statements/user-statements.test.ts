@@ -1,10 +1,10 @@
-import { testAnswers } from "../../../../test/support/query-fixture.ts";
+import { testQueryResults } from "../../../../test/support/query-fixture.ts";
 
 const grants = (privilege: string): string =>
   `"series":[{"columns":["database","privilege"],"values":[["db","${privilege}"]]}]`;
 const notFound = '"error":"user not found"';
 
-testAnswers("statements about users", "", [
+testQueryResults("statements about users", "", [
   ["SHOW USERS", '"series":[{"columns":["user","admin"]}]'],
   ["CREATE USER u WITH PASSWORD 'p'", ""],
   ["CREATE USER u WITH PASSWORD 'q'", '"error":"user already exists"'],

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryData } from "../../../../test/support/influxql/memory-data.ts";
-import { contextOf, runQuery } from "../../../../test/support/influxql/select-testing.ts";
+import { MemorySelectData } from "../../../../test/support/influxql/memory-data.ts";
+import { testSelectContext, runQuery } from "../../../../test/support/influxql/select-testing.ts";
 
-const data = new MemoryData();
+const data = new MemorySelectData();
 data.addPolicy("db", "autogen");
 data.write(
   "db",
@@ -97,6 +97,6 @@ const cases: readonly (readonly string[])[] = [
 
 for (const [query = "", ...lines] of cases) {
   test(`executeSelect answers ${query}`, async () => {
-    assert.deepEqual(await runQuery(query, contextOf(data)), lines);
+    assert.deepEqual(await runQuery(query, testSelectContext(data)), lines);
   });
 }

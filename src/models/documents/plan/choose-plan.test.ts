@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
-import { documentsDatabase, numbered } from "../../../../test/support/documents-database.ts";
+import {
+  documentsDatabase,
+  numberedDocuments,
+} from "../../../../test/support/documents-database.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { compileSort } from "../../../mql/compile-sort.ts";
 import { BucketCatalog } from "../catalog.ts";
@@ -27,7 +30,7 @@ async function fixture(keys: readonly object[]) {
   const { engine, documents, session, insert } = await documentsDatabase();
   const wanted = keys.map((key) => ({ key: documentOf({ ...key }) }));
   await documents.createIndexes(session.context, "b", wanted);
-  await insert(...numbered(4, (id) => ({ a: id, b: id, c: id, list: [id, id + 1] })));
+  await insert(...numberedDocuments(4, (id) => ({ a: id, b: id, c: id, list: [id, id + 1] })));
   await session.settled();
   const plan = (filter: object, sort?: object, limit?: number): string => {
     const [bucket] = new BucketCatalog().list(session.view());

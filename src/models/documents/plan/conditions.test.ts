@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { conditionsIn } from "../../../../test/support/planned-bucket.ts";
+import { filterConditions } from "../../../../test/support/planned-bucket.ts";
 
 test("conditionsOf() lists conditions and choices, and reports whether they cover the filter", () => {
   const cases = [
@@ -14,7 +14,7 @@ test("conditionsOf() lists conditions and choices, and reports whether they cove
     [{ a: { $size: 1 }, b: 1 }, "b; 0 part"],
   ] as const;
   for (const [filter, expected] of cases) {
-    const { all, choices, areAll } = conditionsIn(filter);
+    const { all, choices, areAll } = filterConditions(filter);
     const paths = all.map(({ path }) => path).join(" ");
     assert.equal(`${paths}; ${choices.length} ${areAll ? "all" : "part"}`, expected);
   }

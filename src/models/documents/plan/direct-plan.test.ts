@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
-import { documentsDatabase, numbered } from "../../../../test/support/documents-database.ts";
+import {
+  documentsDatabase,
+  numberedDocuments,
+} from "../../../../test/support/documents-database.ts";
 import { BucketCatalog } from "../catalog.ts";
 import { directPlan } from "./direct-plan.ts";
 
@@ -17,7 +20,7 @@ test("directPlan() handles only single-field queries that an index answers exact
     { key: documentOf({ folded: 1 }), collation: documentOf({ locale: "en", strength: 2 }) },
   ];
   await documents.createIndexes(session.context, "b", indexes);
-  await insert(...numbered(2, (id) => ({ a: id, list: [id] })));
+  await insert(...numberedDocuments(2, (id) => ({ a: id, list: [id] })));
   const plan = (filter: object, sort?: object, hint?: string): string | undefined => {
     const [bucket] = new BucketCatalog().list(session.view());
     const request = {

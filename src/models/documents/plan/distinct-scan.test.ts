@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { numbered } from "../../../../test/support/documents-database.ts";
+import { numberedDocuments } from "../../../../test/support/documents-database.ts";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
-import { plannedBucket } from "../../../../test/support/planned-bucket.ts";
+import { openPlannerFixture } from "../../../../test/support/planned-bucket.ts";
 
 test("distinct() reads one document for each value of an indexed field", async (t) => {
-  const rows = numbered(1_000, (id) => ({ a: id % 10, b: id % 50 }));
-  const { documents, session } = await plannedBucket(t, [{ a: 1, b: -1 }], rows);
+  const rows = numberedDocuments(1_000, (id) => ({ a: id % 10, b: id % 50 }));
+  const { documents, session } = await openPlannerFixture(t, [{ a: 1, b: -1 }], rows);
   const cases = [
     ["a", {}, 10],
     ["b", { a: 3 }, 5],
@@ -22,7 +22,7 @@ test("distinct() reads one document for each value of an indexed field", async (
 });
 
 test("distinct() through an index returns null only if a document stores null", async (t) => {
-  const { documents, session, insert } = await plannedBucket(t, [{ a: 1 }], [{ _id: 0 }]);
+  const { documents, session, insert } = await openPlannerFixture(t, [{ a: 1 }], [{ _id: 0 }]);
   const distinct = () => documents.distinct(session.context, { bucket: "b", path: "a" });
   assert.deepEqual(await distinct(), []);
   await insert({ _id: 1, a: null }, { _id: 2, a: 5n });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encoded } from "../../../../test/support/documents-fixture.ts";
+import { encodeObject } from "../../../../test/support/documents-fixture.ts";
 import { invertedKey, orderedKey } from "../../../bson/ordered-key.ts";
 import { scanDirectionForSort, documentSortKey } from "./entry-order.ts";
 
@@ -29,6 +29,6 @@ test("documentSortKey() joins the keys of the fields, unless there is an array o
     { path: "c", isDescending: false },
   ];
   const expected = invertedKey(orderedKey(5)) + orderedKey(null);
-  assert.equal(documentSortKey(encoded({ a: { b: 5 } }), sort), expected);
-  assert.equal(documentSortKey(encoded({ a: [{ b: 5 }] }), sort), undefined);
+  assert.equal(documentSortKey(encodeObject({ a: { b: 5 } }), sort), expected);
+  assert.equal(documentSortKey(encodeObject({ a: [{ b: 5 }] }), sort), undefined);
 });

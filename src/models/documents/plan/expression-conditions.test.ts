@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { plannedBucket } from "../../../../test/support/planned-bucket.ts";
+import { openPlannerFixture } from "../../../../test/support/planned-bucket.ts";
 
 test("a comparison in $expr uses an index, and still compares across types", async (t) => {
   const values = [{}, { a: null }, { a: Number.NaN }, { a: 1 }, { a: 2 }, { a: "x" }, { a: true }];
   const rows = values.map((fields, _id) => ({ _id, ...fields }));
-  const { ids, cost } = await plannedBucket(t, [{ a: 1 }], rows);
+  const { ids, cost } = await openPlannerFixture(t, [{ a: 1 }], rows);
   const cases = [
     [{ $eq: ["$a", { $add: [1, 1] }] }, [4]],
     [{ $gt: ["$a", 1] }, [4, 5, 6]],

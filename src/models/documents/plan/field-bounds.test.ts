@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { numbered } from "../../../../test/support/documents-database.ts";
-import { plannedBucket } from "../../../../test/support/planned-bucket.ts";
+import { numberedDocuments } from "../../../../test/support/documents-database.ts";
+import { openPlannerFixture } from "../../../../test/support/planned-bucket.ts";
 
 test("conditions on arrays bound one entry only if they hold for one element", async (t) => {
-  const { ids, cost } = await plannedBucket(
+  const { ids, cost } = await openPlannerFixture(
     t,
     [{ "x.a": 1, "x.b": 1 }],
     [
@@ -26,8 +26,8 @@ test("conditions on arrays bound one entry only if they hold for one element", a
 });
 
 test("a range on a field of one element is one range until that field has an array", async (t) => {
-  const rows = numbered(100, (id) => ({ x: [{ a: id }, { a: id + 100 }] }));
-  const { ids, cost, insert } = await plannedBucket(t, [{ "x.a": 1 }], rows);
+  const rows = numberedDocuments(100, (id) => ({ x: [{ a: id }, { a: id + 100 }] }));
+  const { ids, cost, insert } = await openPlannerFixture(t, [{ "x.a": 1 }], rows);
   const filter = { x: { $elemMatch: { a: { $gt: 98, $lt: 101 } } } };
   assert.deepEqual(await cost(filter), { returned: 2, documents: 2, keys: 2 });
   await insert({ _id: 100, x: [{ a: [0, 999] }] });

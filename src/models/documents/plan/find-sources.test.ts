@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { numbered } from "../../../../test/support/documents-database.ts";
+import { numberedDocuments } from "../../../../test/support/documents-database.ts";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
-import { plannedBucket } from "../../../../test/support/planned-bucket.ts";
+import { openPlannerFixture } from "../../../../test/support/planned-bucket.ts";
 import { workMeter } from "../../../base/work-meter.ts";
 import { parseFilter } from "../../../mql/filter/parse-filter.ts";
 import { choosePlan } from "./choose-plan.ts";
 
 test("each branch of an $or is planned with the enclosing conditions", async (t) => {
-  const rows = numbered(600, (id) => ({ tenant: id % 3, name: id % 50, mail: id % 100 }));
-  const { cost } = await plannedBucket(
+  const rows = numberedDocuments(600, (id) => ({ tenant: id % 3, name: id % 50, mail: id % 100 }));
+  const { cost } = await openPlannerFixture(
     t,
     [
       { tenant: 1, name: 1 },
@@ -19,14 +19,14 @@ test("each branch of an $or is planned with the enclosing conditions", async (t)
   );
   const two = await cost({ tenant: 1, $or: [{ name: 7 }, { mail: 8 }] });
   assert.deepEqual([two.returned, two.documents], [6, 6]);
-  const pairs = numbered(300, () => ({})).map((_, at) => ({ tenant: 0, mail: at + 90 }));
+  const pairs = numberedDocuments(300, () => ({})).map((_, at) => ({ tenant: 0, mail: at + 90 }));
   const many = await cost({ $or: pairs });
   assert.deepEqual([many.returned, many.documents], [20, 20]);
 });
 
 test("planning a huge filter takes bounded work, and the result is still correct", async (t) => {
-  const rows = numbered(3, (id) => ({ a: id, b: id }));
-  const { ids, bucket } = await plannedBucket(t, [{ a: 1, b: 1 }, { b: 1 }], rows);
+  const rows = numberedDocuments(3, (id) => ({ a: id, b: id }));
+  const { ids, bucket } = await openPlannerFixture(t, [{ a: 1, b: 1 }, { b: 1 }], rows);
   const values = Array.from({ length: 5_000 }, (_, at) => at + 2);
   const filters = [
     { a: { $in: values }, $or: values.map((b) => ({ b, _id: b })) },
@@ -42,8 +42,8 @@ test("planning a huge filter takes bounded work, and the result is still correct
 });
 
 test("a partial index that starts with the sort field is a source even without bounds", async (t) => {
-  const rows = numbered(600, (id) => ({ a: id, ...(id % 20 === 0 ? { rare: id } : {}) }));
-  const { cost, documents, session } = await plannedBucket(t, [{ a: 1 }], rows);
+  const rows = numberedDocuments(600, (id) => ({ a: id, ...(id % 20 === 0 ? { rare: id } : {}) }));
+  const { cost, documents, session } = await openPlannerFixture(t, [{ a: 1 }], rows);
   const partialFilter = documentOf({ rare: { $exists: true } });
   await documents.createIndexes(session.context, "b", [
     { key: documentOf({ a: 1, b: 1 }), partialFilter },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
-import { conditionsIn } from "../../../../test/support/planned-bucket.ts";
+import { filterConditions } from "../../../../test/support/planned-bucket.ts";
 import { impliesPartialFilter } from "./implies.ts";
 
 test("impliesPartialFilter() holds only if every document that matches is in the partial index", () => {
@@ -19,14 +19,14 @@ test("impliesPartialFilter() holds only if every document that matches is in the
   for (const [query, partial, expected] of cases) {
     const shown = JSON.stringify([query, partial]);
     assert.equal(
-      impliesPartialFilter(conditionsIn(query), documentOf(partial), {}),
+      impliesPartialFilter(filterConditions(query), documentOf(partial), {}),
       expected,
       shown,
     );
   }
   const text = { a: "x" };
   assert.equal(
-    impliesPartialFilter(conditionsIn(text), documentOf(text), { skipsText: true }),
+    impliesPartialFilter(filterConditions(text), documentOf(text), { skipsText: true }),
     false,
   );
 });

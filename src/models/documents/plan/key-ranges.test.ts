@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../../../test/support/documents-fixture.ts";
 import { workMeter } from "../../../base/work-meter.ts";
 import { invertedKey, orderedKey } from "../../../bson/ordered-key.ts";
 import { BsonDate, BsonRegex, maxKey, minKey, undefinedValue } from "../../../bson/types.ts";
@@ -41,7 +41,7 @@ test("keyRangesOf() includes all matching values, and exact ranges include no ot
       const found = keyRangesOf(filter.node);
       if (found === undefined) continue;
       for (const other of values) {
-        const isMatch = filter.matches(encoded({ f: other }));
+        const isMatch = filter.matches(encodeObject({ f: other }));
         const isFound = isIn(orderedKey(other), found.ranges);
         const shown = `${operator} ${String(value)} for ${String(other)}`;
         if (isMatch) assert.ok(isFound, shown);

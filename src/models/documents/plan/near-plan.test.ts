@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentsDatabase, numbered } from "../../../../test/support/documents-database.ts";
+import {
+  documentsDatabase,
+  numberedDocuments,
+} from "../../../../test/support/documents-database.ts";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
 
 test("$near switches to a short source of another condition and keeps the distance order", async () => {
@@ -12,7 +15,7 @@ test("$near switches to a short source of another condition and keeps the distan
     keys.map((key) => ({ key: documentOf(key) })),
   );
   const isOpen = (id: number): boolean => id >= 480 || id % 100 === 0;
-  const rows = numbered(500, (id) => ({ at: [(500 - id) / 10, 0], isOpen: isOpen(id) }));
+  const rows = numberedDocuments(500, (id) => ({ at: [(500 - id) / 10, 0], isOpen: isOpen(id) }));
   await insert(...rows);
   const filter = { at: { $near: [0, 0] }, isOpen: true };
   assert.deepEqual(await find(filter), rows.filter((row) => row["isOpen"]).toReversed());

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allOf, documentOf } from "../../../../test/support/documents-fixture.ts";
-import { documentsDatabase, numbered } from "../../../../test/support/documents-database.ts";
+import { drainCursor, documentOf } from "../../../../test/support/documents-fixture.ts";
+import {
+  documentsDatabase,
+  numberedDocuments,
+} from "../../../../test/support/documents-database.ts";
 
 const COUNT = 3_000;
 
@@ -11,7 +14,7 @@ async function fixture() {
   const indexes = [...keys, { group: 1, at: 1 }].map((key) => ({ key: documentOf(key) }));
   await database.documents.createIndexes(database.session.context, "b", indexes);
   await database.insert(
-    ...numbered(COUNT, (id) => ({
+    ...numberedDocuments(COUNT, (id) => ({
       half: id % 2,
       tenth: Math.floor(id / 7) % 10,
       ...(id === 5 ? {} : { name: `name ${id}` }),
@@ -59,7 +62,9 @@ test("pagination stays consistent when a query abandons the index on its sort fi
   const filter = documentOf({ time: { $lt: 60 } });
   const ids: unknown[] = [];
   for (let skip = 0; skip < 60; skip += 7) {
-    ids.push(...(await allOf(cursor({ filter, sort: documentOf({ half: 1 }), skip, limit: 7 }))));
+    ids.push(
+      ...(await drainCursor(cursor({ filter, sort: documentOf({ half: 1 }), skip, limit: 7 }))),
+    );
   }
   const found = ids as { _id: number; half: number }[];
   assert.equal(new Set(found.map(({ _id }) => _id)).size, 60);

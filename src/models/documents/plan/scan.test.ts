@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
-import { documentsDatabase, numbered } from "../../../../test/support/documents-database.ts";
+import {
+  documentsDatabase,
+  numberedDocuments,
+} from "../../../../test/support/documents-database.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { BucketCatalog } from "../catalog.ts";
 import { choosePlan } from "./choose-plan.ts";
@@ -10,7 +13,7 @@ import { executeReadPlan, idKeysOf } from "./scan.ts";
 test("scans pause and return each document once", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
-  await insert(...numbered(1_000, (id) => ({ a: [id, id + 1, id + 2] })));
+  await insert(...numberedDocuments(1_000, (id) => ({ a: [id, id + 1, id + 2] })));
   await session.settled();
   const view = session.view();
   const bucket = [...new BucketCatalog().list(view)][0] ?? assert.fail();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { conjunctsOf } from "../../../mql/filter/document-rank.ts";
 import { parseFilter } from "../../../mql/filter/parse-filter.ts";
-import { documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../../../test/support/documents-fixture.ts";
 import { EntryGroups } from "./entry-groups.ts";
 
 const groups = new EntryGroups(["a.b"]);
@@ -14,7 +14,7 @@ function read(condition: unknown, hasCollation = false): readonly number[] | und
   return (
     found &&
     documents.flatMap((each, at) => {
-      return found.includes(groups.groupOf(encoded(each))) ? [at] : [];
+      return found.includes(groups.groupOf(encodeObject(each))) ? [at] : [];
     })
   );
 }

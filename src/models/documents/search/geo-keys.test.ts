@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentsDatabase, isCode } from "../../../../test/support/documents-database.ts";
+import { documentsDatabase, hasMongoCode } from "../../../../test/support/documents-database.ts";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
-import { islands, polygon } from "../../../../test/support/large-shapes.ts";
+import { islandRings, polygon } from "../../../../test/support/large-shapes.ts";
 import { workMeter } from "../../../base/work-meter.ts";
 
 const square = (size: number) => {
@@ -43,7 +43,7 @@ test("creating a geo index fails if a document has an invalid geometry", async (
   const index = { key: documentOf({ at: "2dsphere" }) };
   await assert.rejects(
     async () => documents.createIndexes(session.context, "b", [index]),
-    isCode(16755),
+    hasMongoCode(16755),
   );
   assert.deepEqual(documents.listIndexes(session.context, "b"), []);
   await engine.close();
@@ -52,7 +52,7 @@ test("creating a geo index fails if a document has an invalid geometry", async (
 test("a document with many shapes is indexed with little work, and found", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ at: "2dsphere" }) }]);
-  const rings = islands(500);
+  const rings = islandRings(500);
   const before = workMeter.done;
   await insert({ at: rings.map((ring) => polygon(ring)) });
   assert.ok(workMeter.done - before < 2_000_000, `${workMeter.done - before} units`);

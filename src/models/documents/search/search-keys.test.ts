@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyToBytes } from "../../../base/key.ts";
-import { documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../../../test/support/documents-fixture.ts";
 import type { Index } from "../bucket.ts";
 import { normalizeIndexDefinition } from "../text-definition.ts";
 import { searchKeysOf } from "./search-keys.ts";
@@ -16,7 +16,7 @@ function keysFor(key: Fields): SearchKeys {
 }
 
 function hexKeys(key: Fields, document: Fields): string {
-  const keys = keysFor(key).keysOf(encoded(document));
+  const keys = keysFor(key).keysOf(encodeObject(document));
   return keys.map((each) => keyToBytes(each).toString("hex")).join(" ");
 }
 
@@ -47,7 +47,7 @@ test("the stored format of text and geo keys is unchanged", () => {
 test("a document with very many terms or locations has few keys", () => {
   const many = Array.from({ length: TERMS_MAX + 1 }, (_, at) => at);
   assert.equal(hexKeys({ t: "text" }, { t: many.join(" ") }), "000001");
-  const places = encoded({ at: many.map((at) => [at / 100, 0]) });
+  const places = encodeObject({ at: many.map((at) => [at / 100, 0]) });
   assert.equal(keysFor({ at: "2d" }).keysOf(places).length, 1);
 });
 
@@ -55,7 +55,7 @@ test("hasSameSource() looks at all fields that the keys depend on", () => {
   const { hasSameSource } = keysFor({ a: 1, "b.text": "text" });
   const before = { a: 1, b: { text: "x" }, other: 1 };
   const isSame = (change: Fields): boolean => {
-    return hasSameSource(encoded(before), encoded({ ...before, ...change }));
+    return hasSameSource(encodeObject(before), encodeObject({ ...before, ...change }));
   };
   const changes = [{ other: 2 }, { a: 2 }, { b: { text: "y" } }, { language: "de" }];
   assert.deepEqual(changes.map(isSame), [true, false, false, false]);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { quiet } from "../../../../test/support/engine-fixture.ts";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
@@ -18,7 +18,7 @@ async function handedOut(t: TestContext, batchSize: number) {
   const { inbox } = await subscribeInbox(model, { batchSize, handlers: 10 });
   const pass = async (ms: number): Promise<void> => {
     await clock.advance(ms);
-    await quiet();
+    await waitForIdle();
   };
   return { db, model, inbox, pass };
 }

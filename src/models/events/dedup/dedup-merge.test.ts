@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  offsets,
-  source,
-  spreadEntries,
+  findOffsets,
+  sortedEntrySource,
+  hashedEntries,
   writeSegment,
 } from "../../../../test/support/dedup-segments.ts";
 import { RowStore } from "../../../../test/support/row-store.ts";
@@ -13,15 +13,17 @@ import { dedupPageKey } from "../topics/rows.ts";
 
 test("several segments are merged into one, and the old ones are deleted", () => {
   const store = new RowStore();
-  const parts = [spreadEntries(0, 900), spreadEntries(900, 1), spreadEntries(2000, 3000)];
-  const segments = parts.map((entries, k) => writeSegment(store, k + 1, source(entries)));
+  const parts = [hashedEntries(0, 900), hashedEntries(900, 1), hashedEntries(2000, 3000)];
+  const segments = parts.map((entries, k) =>
+    writeSegment(store, k + 1, sortedEntrySource(entries)),
+  );
   const merged = writeSegment(store, 7, new DedupMergeSource(store, segments));
   store.run((tx) => {
     for (const segment of segments) deleteDedupSegment(tx, segment.id);
   });
   assert.equal(merged.entries, 3901);
   for (const entry of parts.flat()) {
-    assert.deepEqual(offsets(store, merged, entry), [entry.offset]);
+    assert.deepEqual(findOffsets(store, merged, entry), [entry.offset]);
   }
   const [loaded, ...others] = loadDedupSegments(store);
   assert.equal(loaded?.id, 7);
@@ -32,7 +34,7 @@ test("several segments are merged into one, and the old ones are deleted", () =>
 test("dedupSegmentsToMerge() takes four segments of about the same size, small ones first", () => {
   const store = new RowStore();
   const segment = (id: number, entries: number) => {
-    return writeSegment(store, id, source(spreadEntries(id * 100_000, entries)));
+    return writeSegment(store, id, sortedEntrySource(hashedEntries(id * 100_000, entries)));
   };
   const small = [1, 2, 3].map((id) => segment(id, 10 * id));
   const large = [4, 5, 6, 7].map((id) => segment(id, 17_000 + 100 * id));

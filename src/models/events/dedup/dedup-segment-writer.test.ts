@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { source, spreadEntries } from "../../../../test/support/dedup-segments.ts";
+import { sortedEntrySource, hashedEntries } from "../../../../test/support/dedup-segments.ts";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { DedupSegmentWriter, SLICE_PAGES } from "./dedup-segment-writer.ts";
 import { loadDedupSegments } from "./dedup-segment.ts";
@@ -8,7 +8,7 @@ import { dedupPageKey } from "../topics/rows.ts";
 
 test("DedupSegmentWriter.writeSlice() writes SLICE_PAGES pages under 4 KiB at a time", () => {
   const store = new RowStore();
-  const writer = new DedupSegmentWriter(1, source(spreadEntries(0, 20_000)));
+  const writer = new DedupSegmentWriter(1, sortedEntrySource(hashedEntries(0, 20_000)));
   for (let page = 0; !store.run((tx) => writer.writeSlice(tx)); page += SLICE_PAGES) {
     const rows = store.range(dedupPageKey(1, page), dedupPageKey(2, 0));
     assert.equal(rows.length, SLICE_PAGES);
@@ -18,7 +18,7 @@ test("DedupSegmentWriter.writeSlice() writes SLICE_PAGES pages under 4 KiB at a 
 
 test("DedupSegmentWriter.finish() returns the segment that loadDedupSegments() then reads", () => {
   const store = new RowStore();
-  const writer = new DedupSegmentWriter(6, source(spreadEntries(0, 5000)));
+  const writer = new DedupSegmentWriter(6, sortedEntrySource(hashedEntries(0, 5000)));
   while (!store.run((tx) => writer.writeSlice(tx)));
   assert.deepEqual(loadDedupSegments(store), []);
   const segment = store.run((tx) => writer.finish(tx, 77));

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Entry } from "../../../../test/support/dedup-segments.ts";
+import type { DedupEntry } from "../../../../test/support/dedup-segments.ts";
 import {
-  offsets,
-  source,
-  spreadEntries,
+  findOffsets,
+  sortedEntrySource,
+  hashedEntries,
   writeSegment,
 } from "../../../../test/support/dedup-segments.ts";
 import { RowStore } from "../../../../test/support/row-store.ts";
@@ -17,14 +17,14 @@ import { dedupPageKey, dedupSegmentKey } from "../topics/rows.ts";
 test("DedupSegment.candidates() finds every entry of segments of all sizes", () => {
   for (const count of [1, PAGE_ENTRIES, PAGE_ENTRIES + 1, 3 * PAGE_ENTRIES, 5000]) {
     const store = new RowStore();
-    const entries = spreadEntries(0, count);
-    const segment = writeSegment(store, 1, source(entries));
+    const entries = hashedEntries(0, count);
+    const segment = writeSegment(store, 1, sortedEntrySource(entries));
     for (const entry of entries) {
       assert.ok(segment.mayHold(entry.hash1, entry.hash2));
-      assert.deepEqual(offsets(store, segment, entry), [entry.offset]);
+      assert.deepEqual(findOffsets(store, segment, entry), [entry.offset]);
     }
-    for (const entry of spreadEntries(count, 500)) {
-      assert.deepEqual(offsets(store, segment, entry), []);
+    for (const entry of hashedEntries(count, 500)) {
+      assert.deepEqual(findOffsets(store, segment, entry), []);
     }
   }
 });
@@ -34,10 +34,14 @@ test("DedupSegment.candidates() follows equal hashes across page boundaries", ()
   const equal = Array.from({ length: 600 }, (_, k) => {
     return { hash1: 0x7fffffff, hash2: 5 + (k % 2), offset: k };
   });
-  const segment = writeSegment(store, 1, source([...spreadEntries(10_000, 700), ...equal]));
+  const segment = writeSegment(
+    store,
+    1,
+    sortedEntrySource([...hashedEntries(10_000, 700), ...equal]),
+  );
   const entry = { hash1: 0x7fffffff, hash2: 6, offset: 0 };
-  assert.equal(offsets(store, segment, entry).length, 300);
-  assert.equal(offsets(store, segment, { ...entry, hash2: 7 }).length, 0);
+  assert.equal(findOffsets(store, segment, entry).length, 300);
+  assert.equal(findOffsets(store, segment, { ...entry, hash2: 7 }).length, 0);
   let visits = 0;
   assert.ok(segment.candidates([entry.hash1, 6], store, () => ++visits === 200));
   assert.equal(visits, 200);
@@ -45,10 +49,10 @@ test("DedupSegment.candidates() follows equal hashes across page boundaries", ()
 
 test("loadDedupSegments() reads the segments that have a meta row", () => {
   const store = new RowStore();
-  const entries = spreadEntries(0, 2000);
-  writeSegment(store, 4, source(entries));
-  writeSegment(store, 2, source(spreadEntries(5000, 10)));
-  const unfinished = new DedupSegmentWriter(9, source(entries));
+  const entries = hashedEntries(0, 2000);
+  writeSegment(store, 4, sortedEntrySource(entries));
+  writeSegment(store, 2, sortedEntrySource(hashedEntries(5000, 10)));
+  const unfinished = new DedupSegmentWriter(9, sortedEntrySource(entries));
   store.run((tx) => unfinished.writeSlice(tx));
   const segments = loadDedupSegments(store);
   assert.deepEqual(
@@ -59,17 +63,17 @@ test("loadDedupSegments() reads the segments that have a meta row", () => {
     ],
   );
   for (const entry of entries) {
-    assert.deepEqual(offsets(store, segments[1] as DedupSegment, entry), [entry.offset]);
+    assert.deepEqual(findOffsets(store, segments[1] as DedupSegment, entry), [entry.offset]);
   }
 });
 
 test("loadDedupSegments() and candidates() report damaged rows with segment and page", () => {
   const store = new RowStore();
-  const [entry] = spreadEntries(0, 1) as [Entry];
-  const segment = writeSegment(store, 4, source([entry]));
+  const [entry] = hashedEntries(0, 1) as [DedupEntry];
+  const segment = writeSegment(store, 4, sortedEntrySource([entry]));
   store.run((tx) => tx.put(dedupPageKey(4, 0), Buffer.alloc(15)));
   assert.throws(
-    () => offsets(store, segment, entry),
+    () => findOffsets(store, segment, entry),
     (error) =>
       isCronosError(error, "CORRUPTION") && /Page 0 of dedup segment 4/.test(error.message),
   );

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import type { Inbox } from "../../../../test/support/engine-fixture.ts";
-import { age, modelOf } from "../../../../test/support/old-ids.ts";
+import { ageDedupIndex, eventsModelOf } from "../../../../test/support/old-ids.ts";
 import { REPLACED_ENTRIES_MAX } from "./dedup.ts";
 
 const hour = 3_600_000;
@@ -16,7 +16,7 @@ function start(t: TestContext, more = {}): Promise<EngineFixture> {
 }
 
 async function isKnown(db: EngineFixture): Promise<boolean> {
-  return modelOf(db).changes.isKnown("t", Buffer.from("a"));
+  return eventsModelOf(db).changes.isKnown("t", Buffer.from("a"));
 }
 
 async function fail(db: EngineFixture, inbox: Inbox, delayMs: number): Promise<void> {
@@ -69,23 +69,23 @@ for (const [name, [state, prepare]] of Object.entries(unfinished)) {
       const end = db.now + wait;
       await prepare(db);
       for (const between of [async () => {}, () => db.kill(), () => db.restart()]) {
-        await age(db, 2 * hour);
+        await ageDedupIndex(db, 2 * hour);
         await between();
         assert.equal((await db.publish("a")).duplicate, true);
         assert.equal(await db.events.eventState("t", "a"), state);
         assert.equal(String((await db.events.get("t", "a"))?.payload), "payload of a");
       }
-      await age(db, end - db.now);
+      await ageDedupIndex(db, end - db.now);
       const inbox = await db.subscribe();
       assert.deepEqual(inbox.ids, ["a"]);
       await inbox.ackAll();
-      await age(db, hour - 1);
+      await ageDedupIndex(db, hour - 1);
       await db.kill();
       assert.equal(await isKnown(db), true);
-      await age(db, state === "pending" ? grace + 1 : 1);
+      await ageDedupIndex(db, state === "pending" ? grace + 1 : 1);
       assert.equal(await isKnown(db), false);
-      await age(db, 3 * hour);
-      assert.equal(modelOf(db).dedup.index.entries, 0);
+      await ageDedupIndex(db, 3 * hour);
+      assert.equal(eventsModelOf(db).dedup.index.entries, 0);
       const [partition] = await db.events.listPartitions("t");
       assert.equal(partition?.bytes === 0, retentionMs > 0);
     });
@@ -95,7 +95,7 @@ for (const [name, [state, prepare]] of Object.entries(unfinished)) {
     test(`an old event that is ${name} is replaced, dedupTtlMs ${dedupTtlMs}`, async (t) => {
       const db = await start(t, { retentionMs: 1, dedupTtlMs });
       await prepare(db);
-      await age(db, 3 * hour);
+      await ageDedupIndex(db, 3 * hour);
       await db.kill();
       const event = db.event("a", db.now + wait);
       const receipt = await db.engine.transact((tx) => tx.events.publish(event, { replace: true }));
@@ -110,10 +110,10 @@ test("an id is known while a handler has its event, and for dedupTtlMs afterward
   const db = await start(t);
   const inbox = await db.subscribe();
   await db.publish("a");
-  await age(db, 5 * hour);
+  await ageDedupIndex(db, 5 * hour);
   assert.equal((await db.publish("a")).duplicate, true);
   await inbox.ackAll();
-  await age(db, hour - 1);
+  await ageDedupIndex(db, hour - 1);
   assert.equal((await db.publish("a")).duplicate, true);
   await db.advance(1);
   assert.equal((await db.publish("a")).duplicate, false);
@@ -127,7 +127,7 @@ test("a job that is scheduled far ahead runs once, although a sweep repeats it",
   const at = db.now + 30 * day;
   for (let sweep = 0; sweep <= 37; sweep++) {
     assert.equal((await db.publish("a", at)).duplicate, sweep > 0, `day ${sweep}`);
-    await age(db, day);
+    await ageDedupIndex(db, day);
   }
   assert.deepEqual([inbox.ids, await isKnown(db)], [["a"], false]);
 });
@@ -137,11 +137,11 @@ test("the id of a dead letter expires, and is known again after a redrive", asyn
   const inbox = await db.subscribe();
   await db.publish("a");
   await fail(db, inbox, 3 * hour);
-  await age(db, 3 * hour);
+  await ageDedupIndex(db, 3 * hour);
   await inbox.nackAll("no");
-  await age(db, hour - 1);
+  await ageDedupIndex(db, hour - 1);
   assert.equal(await isKnown(db), true);
-  await age(db, 5 * hour);
+  await ageDedupIndex(db, 5 * hour);
   assert.equal(await isKnown(db), false);
   await db.events.redriveDeadLetters({ topic: "t" });
   await db.kill();
@@ -153,11 +153,11 @@ test("ids expire in a topic that only private subscriptions consume", async (t) 
   const db = await start(t);
   (await db.subscribe({ group: "" })).isAcking = true;
   await db.publish("a");
-  await age(db, hour);
+  await ageDedupIndex(db, hour);
   await db.kill();
   assert.equal(await isKnown(db), true);
   await db.publish("unseen");
-  await age(db, 2 * hour);
+  await ageDedupIndex(db, 2 * hour);
   assert.equal((await db.publish("a")).duplicate, false);
   assert.equal((await db.publish("unseen")).duplicate, true);
 });
@@ -180,7 +180,7 @@ test("an id that is replaced again and again has few entries, and stays known", 
   await db.events.publish(db.event("a", db.now + wait), { replace: true });
   for (const between of [async () => {}, () => db.kill()]) {
     await between();
-    const { entries } = modelOf(db).dedup.index;
+    const { entries } = eventsModelOf(db).dedup.index;
     assert.ok(entries <= REPLACED_ENTRIES_MAX + 1, `${entries} entries`);
   }
   await db.advance(2 * hour);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { quiet } from "../../../../test/support/engine-fixture.ts";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
@@ -18,11 +18,11 @@ async function opened(t: TestContext, settings: Partial<TopicSettings> = {}) {
   const publish = async (ids: string): Promise<void> => {
     const at = clock.now();
     await events.publish(Array.from(ids, (id) => ({ topic: "t", id, at, payload: "p" })));
-    await quiet();
+    await waitForIdle();
   };
   const pass = async (ms: number): Promise<void> => {
     await clock.advance(ms);
-    await quiet();
+    await waitForIdle();
   };
   return { consumers: model.consumers, responses: model.responses, model, publish, pass };
 }

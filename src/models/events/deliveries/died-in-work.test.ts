@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { quiet } from "../../../../test/support/engine-fixture.ts";
-import { Lives, marksFile, never, untilTold } from "../../../../test/support/lives.ts";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
+import {
+  CrashableDatabase,
+  inProgressFilePath,
+  neverSettles,
+  blockUntilAborted,
+} from "../../../../test/support/lives.ts";
 import type { Handler } from "../../../../test/support/lives.ts";
 import { processEndedMessage } from "./died-in-work.ts";
 
@@ -9,7 +14,7 @@ const backoffMs = 1000;
 
 for (const concurrency of [1, 4]) {
   test(`an event that crashes the process dies after maxAttempts, concurrency ${concurrency}`, async (t) => {
-    const lives = await Lives.start(t);
+    const lives = await CrashableDatabase.start(t);
     await lives.publish("poison", "a", "b", "c", "d", "e");
     const handler: Handler = ({ id }) => (id === "poison" ? lives.die() : undefined);
     await lives.work(handler, { concurrency });
@@ -40,7 +45,7 @@ for (const concurrency of [1, 4]) {
 }
 
 test("an event that was parked uses up attempts like any other", async (t) => {
-  const lives = await Lives.start(t);
+  const lives = await CrashableDatabase.start(t);
   await lives.db.events.createGroup("g", "t");
   await lives.db.events.limitGroup("g", "t", { perKey: { tag: "k", concurrency: 1 } });
   const at = lives.node.clock.now();
@@ -65,7 +70,7 @@ test("an event that was parked uses up attempts like any other", async (t) => {
 
 test("events that handlers had finished stay finished, although that was not in the log", async (t) => {
   for (const concurrency of [1, 4]) {
-    const lives = await Lives.start(t);
+    const lives = await CrashableDatabase.start(t);
     await lives.publish("a", "b", "poison", "c", "d");
     await lives.work(({ id }) => (id === "poison" ? lives.die() : undefined), { concurrency });
     assert.equal(lives.take(), "a@1 b@1 poison@1");
@@ -77,9 +82,9 @@ test("events that handlers had finished stay finished, although that was not in 
 });
 
 test("all events in progress fail in a crash, and are retried one after another", async (t) => {
-  const lives = await Lives.start(t);
+  const lives = await CrashableDatabase.start(t);
   await lives.publish("a", "b", "c", "poison", "d");
-  await lives.work(({ id }) => (id === "poison" ? lives.die() : never), { concurrency: 4 });
+  await lives.work(({ id }) => (id === "poison" ? lives.die() : neverSettles), { concurrency: 4 });
   assert.equal(lives.take(), "a@1 b@1 c@1 poison@1");
   await lives.open();
   await lives.work(() => undefined, { concurrency: 4 });
@@ -93,7 +98,7 @@ test("all events in progress fail in a crash, and are retried one after another"
 });
 
 test("an acknowledgement is lost together with its handler's unawaited writes", async (t) => {
-  const lives = await Lives.start(t);
+  const lives = await CrashableDatabase.start(t);
   // The first event is delivered alone, and the others together.
   await lives.publish("first", "a", "b", "poison");
   const handler: Handler = ({ id }) => {
@@ -117,7 +122,7 @@ test("a handler's response from before the crash takes effect", async (t) => {
   ];
   for (const [name, answer, next] of answers) {
     for (const isLoop of [false, true]) {
-      const lives = await Lives.start(t);
+      const lives = await CrashableDatabase.start(t);
       await lives.publish("a");
       const handler: Handler = (event) => {
         answer(event).catch(() => undefined);
@@ -129,7 +134,7 @@ test("a handler's response from before the crash takes effect", async (t) => {
             await handler(event);
           }
         })();
-        await quiet();
+        await waitForIdle();
       } else await lives.work(handler);
       lives.take();
       await lives.open();
@@ -141,7 +146,7 @@ test("a handler's response from before the crash takes effect", async (t) => {
 });
 
 test("a rejection that was lost in a crash counts as a failed attempt", async (t) => {
-  const lives = await Lives.start(t, 2);
+  const lives = await CrashableDatabase.start(t, 2);
   await lives.publish("a");
   const handler = (): never => {
     // The process crashes after the rejection, but before the rejection reaches the log.
@@ -159,9 +164,9 @@ test("a rejection that was lost in a crash counts as a failed attempt", async (t
 });
 
 test("closing the database does not fail the events in progress", async (t) => {
-  const lives = await Lives.start(t);
+  const lives = await CrashableDatabase.start(t);
   await lives.publish("a", "b");
-  await lives.work(untilTold, { concurrency: 2 });
+  await lives.work(blockUntilAborted, { concurrency: 2 });
   assert.equal(lives.take(), "a@1 b@1");
   await lives.close();
   await lives.open();
@@ -170,7 +175,7 @@ test("closing the database does not fail the events in progress", async (t) => {
 });
 
 test("stale marks are ignored if the event was settled, has failed since, or was moved", async (t) => {
-  const changes: readonly [string, (lives: Lives) => Promise<unknown>, string][] = [
+  const changes: readonly [string, (lives: CrashableDatabase) => Promise<unknown>, string][] = [
     ["unchanged", async () => {}, "a@2"],
     ["acknowledged", (lives) => lives.work(() => undefined), ""],
     ["failed since", (lives) => lives.work(() => Promise.reject(new Error("no"))), "a@2"],
@@ -178,9 +183,9 @@ test("stale marks are ignored if the event was settled, has failed since, or was
     ["deleted", (lives) => lives.db.events.deleteTopic("t"), ""],
   ];
   for (const [name, change, next] of changes) {
-    const lives = await Lives.start(t);
+    const lives = await CrashableDatabase.start(t);
     await lives.publish("a");
-    await lives.work(() => never);
+    await lives.work(() => neverSettles);
     const marks = await lives.marks();
     void lives.die();
     lives.setMarks(Buffer.alloc(marks.length));
@@ -197,9 +202,9 @@ test("stale marks are ignored if the event was settled, has failed since, or was
 });
 
 test("a stale mark of a failed attempt does not change the backoff of the next attempt", async (t) => {
-  const lives = await Lives.start(t);
+  const lives = await CrashableDatabase.start(t);
   await lives.publish("a");
-  await lives.work(() => never);
+  await lives.work(() => neverSettles);
   const marks = await lives.marks();
   void lives.die();
   await lives.open();
@@ -214,9 +219,9 @@ test("a stale mark of a failed attempt does not change the backoff of the next a
 });
 
 test("the database opens whatever the file of marks contains", async (t) => {
-  const lives = await Lives.start(t);
+  const lives = await CrashableDatabase.start(t);
   await lives.publish("a");
-  await lives.work(() => never);
+  await lives.work(() => neverSettles);
   const marks = await lives.marks();
   const files: readonly [string, Buffer, string][] = [
     ["another version", Buffer.concat([Buffer.from("x"), marks.subarray(1)]), "a@1"],
@@ -228,22 +233,22 @@ test("the database opens whatever the file of marks contains", async (t) => {
   ];
   for (const [name, bytes, next] of files) {
     void lives.die();
-    await lives.node.disk.remove(marksFile);
+    await lives.node.disk.remove(inProgressFilePath);
     lives.setMarks(bytes);
     await lives.open();
     lives.take();
-    await lives.work(() => never);
+    await lives.work(() => neverSettles);
     await lives.advance(backoffMs);
     assert.equal(lives.take(), next, name);
   }
 });
 
 test("a private subscription leaves no marks", async (t) => {
-  const lives = await Lives.start(t);
+  const lives = await CrashableDatabase.start(t);
   await lives.publish("a");
   void (async () => {
-    for await (const _ of lives.db.events.subscribe({ topic: "t" })) await never;
+    for await (const _ of lives.db.events.subscribe({ topic: "t" })) await neverSettles;
   })();
-  await quiet();
+  await waitForIdle();
   assert.ok((await lives.marks()).subarray(64).every((byte) => byte === 0));
 });

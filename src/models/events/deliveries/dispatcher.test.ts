@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { quiet } from "../../../../test/support/engine-fixture.ts";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { openEvents } from "../../../../test/support/open-events.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import type { Delivery } from "../groups/group.ts";
@@ -36,7 +36,7 @@ test("a member whose socket is full receives nothing until the socket drains", a
   assert.equal(inbox.take(), "a@1");
   inbox.hasRoom = true;
   model.consumers.resume(member);
-  await quiet();
+  await waitForIdle();
   assert.equal(inbox.take(), "b@1 c@1");
 });
 
@@ -57,7 +57,7 @@ test("when a member disconnects, only its events in progress fail", async (t) =>
   const other = await subscribeInbox(model, { batchSize: 3 });
   assert.equal(other.inbox.take(), "");
   await model.consumers.leave(member, gone);
-  await quiet();
+  await waitForIdle();
   assert.equal(other.inbox.take(), "c@1");
   assert.equal(model.dispatcher.open.find(inbox.idOf(0)), undefined);
   await pass(100);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { quiet } from "../../../../test/support/engine-fixture.ts";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { logIndex } from "../../../base/ids.ts";
 import type { FileWriter } from "../../../ports/disk.ts";
@@ -66,7 +66,7 @@ async function handedOut(t: TestContext, count: number): Promise<readonly Delive
   });
   member.want(count);
   db.model.dispatcher.requestPump(member.group);
-  await quiet();
+  await waitForIdle();
   assert.equal(deliveries.length, count);
   return deliveries;
 }
@@ -148,7 +148,7 @@ test("a loop that takes many events in one tick records the last one when the ti
     if (offset < 16) assert.deepEqual(left(file)[0], [], "It is told at once");
   }
   assert.equal(file.writes - writes, 50 + 16);
-  await quiet();
+  await waitForIdle();
   assert.equal(file.writes - writes, 50 + 16 + 1);
   assert.deepEqual(left(file)[0], []);
 });
@@ -189,10 +189,10 @@ test("marks stay until the outcome of their events is durable", async (t) => {
     inWork.answered(a, "acknowledged");
     for (const delivery of [a, b, c]) inWork.dropped(delivery);
     inWork.started(d);
-    await quiet();
+    await waitForIdle();
     assert.deepEqual(left(file), [[1, 2, 3], [0]]);
     end();
-    await quiet();
+    await waitForIdle();
     // A settled event may keep its mark, because the stored rows show that it is settled.
     assert.deepEqual(
       left(file)[0].filter((offset) => offset > 0),
@@ -201,7 +201,7 @@ test("marks stay until the outcome of their events is durable", async (t) => {
     if (isLost) assert.deepEqual(left(file), [[3], []]);
     log.tipDurable = async () => {};
     inWork.dropped(d);
-    await quiet();
+    await waitForIdle();
   }
   assert.equal(file.bytes.length, 64 + 4 * WORK_MARK_BYTES, "Places are used again");
 });

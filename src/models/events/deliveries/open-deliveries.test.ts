@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { quiet } from "../../../../test/support/engine-fixture.ts";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 
@@ -13,7 +13,7 @@ test("each delivery has a different id, which identifies its event and finds the
   const batch = await subscribeInbox(model, { group: "batch", batchSize: 10 });
   const at = clock.now();
   await events.publish(["a", "b"].map((id) => ({ topic: "t", id, at, payload: "p" })));
-  await quiet();
+  await waitForIdle();
   const first = single.inbox.idOf(0);
   const second = single.inbox.idOf(1);
   const both = batch.inbox.idOf(0);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { quiet } from "../../../../test/support/engine-fixture.ts";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
@@ -18,7 +18,7 @@ async function handedOut(t: TestContext, ids: string, settings: Partial<TopicSet
   const { inbox, member } = await subscribeInbox(model);
   const pass = async (ms: number): Promise<void> => {
     await clock.advance(ms);
-    await quiet();
+    await waitForIdle();
   };
   return { model, shard, log, inbox, group: member.group, pass };
 }

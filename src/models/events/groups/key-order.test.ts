@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import {
-  drain,
+  drainInbox,
   failTwice,
-  ofGroup,
-  ordered,
+  groupSelector,
+  orderedLimits,
   publishKeyed,
   startOrdered,
 } from "../../../../test/support/ordered-group.ts";
@@ -13,7 +13,7 @@ import {
 type Release = readonly [(db: EngineFixture, deliveryId: string) => Promise<unknown>, string];
 
 const first = { topic: "t", ids: ["a1"] };
-const continuing = { perKey: { ...ordered.perKey, onDead: "continue" } } as const;
+const continuing = { perKey: { ...orderedLimits.perKey, onDead: "continue" } } as const;
 const always: Record<string, Release> = {
   "a late ack": [({ events }, id) => events.settleEncoded(id, { ok: true }), "a2 a3"],
   "a seek": [({ events }) => events.seekGroup("g", "t", { position: "earliest" }), "a1 a2 a3"],
@@ -46,14 +46,14 @@ for (const [holder, cases] of Object.entries(releases)) {
       const { received } = await db.subscribe();
       for (const ms of holder === "retry" ? [5100] : [5100, 2000, 20_000]) await db.advance(ms);
       await db.kill();
-      await db.events.limitGroup("g", "t", ordered);
+      await db.events.limitGroup("g", "t", orderedLimits);
       const inbox = await db.subscribe();
       await publishKeyed(db, "b1");
-      assert.equal(await drain(db, inbox), "b1");
+      assert.equal(await drainInbox(db, inbox), "b1");
       await release(db, received[0]?.deliveryId ?? "");
       await db.advance(1);
-      assert.equal((await drain(db, inbox)).replace(" b1", ""), expected);
-      assert.deepEqual(await db.events.listBlockedKeys(ofGroup), { items: [] });
+      assert.equal((await drainInbox(db, inbox)).replace(" b1", ""), expected);
+      assert.deepEqual(await db.events.listBlockedKeys(groupSelector), { items: [] });
     });
   }
 }
@@ -66,7 +66,7 @@ test("with onDead: continue, a redriven dead letter is the next of its key", asy
   await db.events.redriveDeadLetters(first);
   await db.advance(10);
   assert.deepEqual(inbox.ids, ["a2"]);
-  assert.equal(await drain(db, inbox), "a2 a1 a3");
+  assert.equal(await drainInbox(db, inbox), "a2 a1 a3");
 });
 
 test("listBlockedKeys() returns pages, and rejects an invalid query", async (t) => {
@@ -74,7 +74,7 @@ test("listBlockedKeys() returns pages, and rejects an invalid query", async (t) 
   await publishKeyed(db, "a1 b1 a2 a3");
   await db.publish("untagged");
   await failTwice(db, await db.subscribe());
-  const list = (more: object) => db.events.listBlockedKeys({ ...ofGroup, ...more });
+  const list = (more: object) => db.events.listBlockedKeys({ ...groupSelector, ...more });
   const { items, next } = await list({ limit: 1 });
   assert.deepEqual(items, [{ key: "a", id: "a1", waiting: 2 }]);
   assert.deepEqual(await list({ after: next }), { items: [{ key: "b", id: "b1", waiting: 0 }] });
@@ -85,7 +85,7 @@ test("listBlockedKeys() returns pages, and rejects an invalid query", async (t) 
 test("limitGroup() rejects options that contradict the order", async (t) => {
   const db = await startOrdered(t);
   for (const wrong of [{ concurrency: 2 }, { onDead: "x" }, { ordered: false, onDead: "block" }]) {
-    const perKey = { ...ordered.perKey, ...(wrong as object) };
+    const perKey = { ...orderedLimits.perKey, ...(wrong as object) };
     await assert.rejects(db.events.limitGroup("g", "t", { perKey }), { code: "INVALID_ARGUMENT" });
   }
 });

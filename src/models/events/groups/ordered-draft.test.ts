@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openLibrary } from "../../../../test/support/library-database.ts";
 import {
-  drain,
-  ordered,
+  drainInbox,
+  orderedLimits,
   publishKeyed,
   startOrdered,
 } from "../../../../test/support/ordered-group.ts";
@@ -15,16 +15,16 @@ test("a backlog comes in due-time order across partitions and priorities", async
   for (const [n, id] of [...ids.entries()].toReversed()) {
     await db.publish(id, db.now + 1 + n, { meta: { k: "a" }, priority: n % 3 });
   }
-  await db.events.limitGroup("g", "t", ordered);
+  await db.events.limitGroup("g", "t", orderedLimits);
   await db.kill(100);
-  assert.equal(await drain(db, await db.subscribe({ batchSize: 10 })), ids.join(" "));
+  assert.equal(await drainInbox(db, await db.subscribe({ batchSize: 10 })), ids.join(" "));
 });
 
 test("members that take one partition each keep the order between them", async (t) => {
   const db = await startOrdered(t, {});
   for (const [n, id] of ids.entries()) await publishKeyed(db, id, db.now + 1 + n);
   await db.advance(100);
-  await db.events.limitGroup("g", "t", ordered);
+  await db.events.limitGroup("g", "t", orderedLimits);
   const inboxes = [];
   for (const partition of [3, 2, 1, 0]) inboxes.push(await db.subscribe({ partition }));
   for (const id of ids) {
@@ -45,7 +45,7 @@ test("the next event waits until the acknowledgement is durable", async (t) => {
   await db.quiet();
   assert.deepEqual(inbox.ids, []);
   await db.kill();
-  assert.equal(await drain(db, await db.subscribe()), ids.join(" "));
+  assert.equal(await drainInbox(db, await db.subscribe()), ids.join(" "));
 });
 
 test("a group that has finished a rescheduled backlog does not get it again", async (t) => {
@@ -53,7 +53,7 @@ test("a group that has finished a rescheduled backlog does not get it again", as
   await publishKeyed(db, ids.join(" "));
   const other = await db.subscribe({ group: "other" });
   await other.ackAll();
-  await db.events.limitGroup("g", "t", ordered);
+  await db.events.limitGroup("g", "t", orderedLimits);
   await db.events.reschedule({ topic: "t", ids }, db.now + 10);
   await db.advance(10);
   assert.deepEqual(other.ids, []);
@@ -61,7 +61,7 @@ test("a group that has finished a rescheduled backlog does not get it again", as
 
 test("an acknowledgement in a transaction releases the key only if it commits", async (t) => {
   const db = await openLibrary(t);
-  await db.events.limitGroup("workers", "t", ordered);
+  await db.events.limitGroup("workers", "t", orderedLimits);
   const event = { topic: "t", at: db.clock.now(), payload: "x", meta: { k: "a" } };
   await db.events.publishBatch(["a1", "a2"].map((id) => ({ ...event, id })));
   const started: string[] = [];

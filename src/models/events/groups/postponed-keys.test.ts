@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  drain,
-  ordered,
+  drainInbox,
+  orderedLimits,
   publishKeyed,
   startOrdered,
 } from "../../../../test/support/ordered-group.ts";
@@ -11,7 +11,7 @@ import { PostponedKeys } from "./postponed-keys.ts";
 
 const outcome = { ok: false, error: "", delayMs: 60_000, isPostponed: true, postponesKey: true };
 
-for (const limits of [ordered, { perKey: { tag: "k", concurrency: 5 } }]) {
+for (const limits of [orderedLimits, { perKey: { tag: "k", concurrency: 5 } }]) {
   test(`a key stays postponed through a kill: ${JSON.stringify(limits)}`, async (t) => {
     const db = await startOrdered(t, limits);
     await publishKeyed(db, "a1");
@@ -21,12 +21,12 @@ for (const limits of [ordered, { perKey: { tag: "k", concurrency: 5 } }]) {
     await db.events.limitGroup("g", "t", limits);
     await publishKeyed(db, "a2 b1");
     const inbox = await db.subscribe();
-    assert.equal(await drain(db, inbox), "b1");
+    assert.equal(await drainInbox(db, inbox), "b1");
     await db.advance(49_999);
     assert.deepEqual(inbox.ids, []);
     await db.advance(1);
     assert.ok(inbox.attempts.every((attempt) => attempt === 1));
-    assert.deepEqual((await drain(db, inbox)).split(" ").sort(), ["a1", "a2"]);
+    assert.deepEqual((await drainInbox(db, inbox)).split(" ").sort(), ["a1", "a2"]);
   });
 }
 

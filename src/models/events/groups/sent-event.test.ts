@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { quiet } from "../../../../test/support/engine-fixture.ts";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import type { Delivery } from "./group.ts";
@@ -25,7 +25,7 @@ test("an event that was sent is not kept in memory, and can be read again", asyn
   assert.deepEqual([first, second].map(payloads), [["of a", "of b"], ["of c"]]);
   await model.responses.settle(second.deliveryId, { ok: false, error: "no", delayMs: 10 });
   await clock.advance(10);
-  await quiet();
+  await waitForIdle();
   const retried = inbox.deliveries[2] as Delivery;
   assert.deepEqual([retried.attempt, ...payloads(retried)], [2, "of c"]);
   await model.responses.settle(retried.deliveryId, { ok: true });

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
-import { busyFor, dayMs, openLibrary, quietly } from "../../../../test/support/library-database.ts";
+import {
+  busyFor,
+  dayMs,
+  openLibrary,
+  ignoreFailures,
+} from "../../../../test/support/library-database.ts";
 
 const safely = { replace: "unless-running" } as const;
 const edit = (payload: string) => ({ topic: "t", id: "a", in: 10, payload });
@@ -11,11 +16,14 @@ for (const fails of [false, true]) {
     const db = await openLibrary(t);
     const start = db.clock.now();
     const runs: string[] = [];
-    db.events.work({ topic: "t", concurrency: 8, ...quietly }, async ({ payload, signal }) => {
-      await busyFor(db, 1000);
-      runs.push(`${payload} until ${db.clock.now() - start}, aborted: ${signal.aborted}`);
-      if (fails && runs.length === 1) throw new Error("No");
-    });
+    db.events.work(
+      { topic: "t", concurrency: 8, ...ignoreFailures },
+      async ({ payload, signal }) => {
+        await busyFor(db, 1000);
+        runs.push(`${payload} until ${db.clock.now() - start}, aborted: ${signal.aborted}`);
+        if (fails && runs.length === 1) throw new Error("No");
+      },
+    );
     for (const text of ["one", "two", "three"]) {
       assert.equal((await db.events.publish(edit(text), safely)).at, db.clock.now() + 10);
       await db.clock.advance(100);

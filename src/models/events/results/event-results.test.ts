@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
-import { dayMs, openLibrary, quietly } from "../../../../test/support/library-database.ts";
+import { dayMs, openLibrary, ignoreFailures } from "../../../../test/support/library-database.ts";
 import { TopicShards } from "../../../../test/support/spread-topics.ts";
 import { must } from "../../../base/assert.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
@@ -14,7 +14,7 @@ test("a result is removed with its event, even if it was stored after the retent
   const { events } = fixture.engine;
   await events.configureTopic("t", { retentionMs: 60_000, dedupTtlMs: dayMs });
   await events.setFailurePolicy("t", { retry: { backoffMs: 600_000 } });
-  events.work({ topic: "t", storeResults: true, ...quietly }, ({ id, attempt }) => {
+  events.work({ topic: "t", storeResults: true, ...ignoreFailures }, ({ id, attempt }) => {
     if (id === "late" && attempt === 1) throw new Error("Not yet");
     return `result of ${id}`;
   });

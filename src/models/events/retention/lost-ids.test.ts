@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
-import { age, modelOf } from "../../../../test/support/old-ids.ts";
+import { ageDedupIndex, eventsModelOf } from "../../../../test/support/old-ids.ts";
 import { keyU48 } from "../../../base/key.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import { idUpgradeMarkerKey } from "../topics/rows.ts";
@@ -12,9 +12,9 @@ const hour = 3_600_000;
  * Simulates an earlier release: old ids are not indexed, and the first two events have no blocks.
  */
 async function asBefore(db: EngineFixture): Promise<void> {
-  const { catalog, dedup } = modelOf(db);
+  const { catalog, dedup } = eventsModelOf(db);
   const partition = catalog.get("t").partition(0);
-  await age(db, 0);
+  await ageDedupIndex(db, 0);
   dedup.expire(db.now + 1);
   await db.events.scope.parts.options.shard.execute((tx) => {
     for (const key of [0, 1].map((offset) => partition.blocksPrefix + keyU48(offset))) {

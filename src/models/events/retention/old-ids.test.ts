@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { quiet } from "../../../../test/support/engine-fixture.ts";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import { ID_REPEATS_MAX } from "../dedup/dedup.ts";
@@ -15,7 +15,7 @@ async function opened(t: { after(run: () => Promise<void>): void }) {
   const writeRuns = async (): Promise<void> => {
     index.freeze();
     while (index.step((operation) => events.shard.run(operation)));
-    await quiet();
+    await waitForIdle();
   };
   /** Returns, for each id, whether it was accepted as new. */
   const publish = async (ids: string, at: number): Promise<readonly boolean[]> => {
@@ -48,7 +48,7 @@ test("DedupExpiry.forget() keeps the ids of events that are pending, however old
   for (let round = 0; round < 3; round++) {
     await clock.advance(2 * hour);
     await model.retention.run({});
-    await quiet();
+    await waitForIdle();
     assert.deepEqual([index.segments, index.entries], [1, 2], `round ${round}`);
     assert.deepEqual(await publish("ab", clock.now()), [false, false]);
   }
@@ -58,7 +58,7 @@ test("DedupExpiry.forget() keeps the ids of events that are pending, however old
   await acknowledge();
   await clock.advance(2 * hour);
   await model.retention.run({});
-  await quiet();
+  await waitForIdle();
   assert.equal(index.segments, 0);
   assert.deepEqual(await publish("ab", clock.now()), [true, true]);
 });

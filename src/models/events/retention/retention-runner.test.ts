@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { quiet } from "../../../../test/support/engine-fixture.ts";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
@@ -27,7 +27,7 @@ async function withFired(t: TestContext, settings: Partial<TopicSettings> = {}) 
   };
   const pass = async (ms: number): Promise<void> => {
     await clock.advance(ms);
-    await quiet();
+    await waitForIdle();
   };
   return { runner: model.retention, partition, stored, pass };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../../test/support/keys-fixture.ts";
-import { countElementRows, rowWork } from "../../../../test/support/row-work.ts";
+import { countElementRows, countRowAccesses } from "../../../../test/support/row-work.ts";
 import { seeds } from "../../../../test/support/torture.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import {
@@ -70,7 +70,7 @@ test("operations on a long list touch few rows, and its header stays small", asy
   const value = bytes(0);
   const pivot = bytes(5_001);
   const end = "left" as const;
-  const work = rowWork.bind(undefined, db);
+  const work = countRowAccesses.bind(undefined, db);
   const push = work((tx, at) => pushElements(tx, at, { key, end, values: [value] }));
   assert.deepEqual(push, { gets: 1, ranges: 0, writes: 2 });
   const pop = work((tx, at) => popElements(tx, at, { key, end, count: 1 }));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { keysFixture } from "../../../../test/support/keys-fixture.ts";
-import { replayable, seeds } from "../../../../test/support/torture.ts";
+import { reportSeedOnFailure, seeds } from "../../../../test/support/torture.ts";
 import { compareKeys } from "../../../base/key.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -35,7 +35,7 @@ function limited(view: ReadView, rows: number): ReadView {
 
 for (const seed of seeds(1, 10)) {
   test(`a sorted set grows and shrinks as an array does, seed ${seed}`, () => {
-    return replayable(seed, async () => {
+    return reportSeedOnFailure(seed, async () => {
       const db = await keysFixture();
       const random = new SeededRandom(seed);
       let model: ScoredMember[] = [];

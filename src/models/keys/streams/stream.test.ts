@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../../test/support/keys-fixture.ts";
-import { countElementRows, rowWork } from "../../../../test/support/row-work.ts";
+import { countElementRows, countRowAccesses } from "../../../../test/support/row-work.ts";
 import { seeds } from "../../../../test/support/torture.ts";
 import { must } from "../../../base/assert.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
@@ -53,12 +53,12 @@ test("approximate trimming costs a few rows per block; a large trim deletes rang
   const db = await keysFixture();
   const trim = { ...exact, maxLength: 1_000, isApproximate: true };
   const add = (count: number) =>
-    rowWork(db, (tx, at) => {
+    countRowAccesses(db, (tx, at) => {
       for (let n = 0; n < count; n++) addEntry(tx, at, { ...entry, trim });
     });
   add(1_000);
   assert.deepEqual(add(100), { gets: 100, ranges: 3, writes: 203 });
-  const work = rowWork(db, (tx, at) => {
+  const work = countRowAccesses(db, (tx, at) => {
     assert.equal(trimStream(tx, Stream.open(tx, at, key), { ...exact, maxLength: 99 }), 901);
   });
   assert.deepEqual([work.writes, countElementRows(db)], [5, 99]);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openTestShard, rowsOf, turn } from "../../../../test/support/test-shard.ts";
+import { openTestShard, formatRows, nextTick } from "../../../../test/support/test-shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { SeriesIndex } from "./series-index.ts";
 import type { WorkStep } from "./series-index.ts";
@@ -27,7 +27,7 @@ async function openIndex(): Promise<{
 }> {
   const { shard } = await openTestShard();
   const runWork = async (step: WorkStep): Promise<void> => {
-    await turn();
+    await nextTick();
     while (shard.run(step));
   };
   const index = new SeriesIndex(shard.tip, { runWork });
@@ -78,7 +78,7 @@ test("SeriesIndex finds series by tags, ids by tag, keys and values in order", a
 test("SeriesIndex merges series that are created one at a time into few rows", async () => {
   const { index, shard, add } = await openIndex();
   const ids = Array.from({ length: 1000 }, (_, i) => add({ region: "eu", host: `h${i}` })[0]);
-  await turn();
+  await nextTick();
   assert.deepEqual([...index.seriesOf(shard.tip, measurement)], ids);
   const rows = [...shard.tip.range("Si\x03", "Si\x04")];
   assert.ok(rows.length < 60, `${rows.length} rows`);
@@ -152,7 +152,7 @@ test("SeriesIndex.removeSeries and removeMeasurement leave nothing behind", asyn
 test("SeriesIndex rolls back an undone operation, and reloads from its rows", async () => {
   const { index, shard, add } = await openIndex();
   add({ host: "a" });
-  const before = rowsOf(shard.tip);
+  const before = formatRows(shard.tip);
   assert.throws(() => {
     shard.run((tx) => {
       create(index, tx, { host: "b" });
@@ -160,7 +160,7 @@ test("SeriesIndex rolls back an undone operation, and reloads from its rows", as
       throw new Error("undone");
     });
   }, /undone/);
-  assert.equal(rowsOf(shard.tip), before);
+  assert.equal(formatRows(shard.tip), before);
   assert.equal(index.seriesCount(measurement), 1);
   assert.deepEqual(add({ host: "b" }), [2]);
   const again = new SeriesIndex(shard.tip);

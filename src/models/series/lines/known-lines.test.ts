@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { large, SpreadSeries } from "../../../../test/support/spread-series.ts";
+import { repeatToDirectWriteSize, SeriesShards } from "../../../../test/support/spread-series.ts";
 
 test("CachedLineParser parses lines whose metadata it has loaded, and declines all others", async (t) => {
-  const series = await SpreadSeries.start(t, { count: 2 });
-  const taught = large("m,host=a v=1,w=2i 10\nm,host=b\\ c v=1 10");
+  const series = await SeriesShards.start(t, { count: 2 });
+  const taught = repeatToDirectWriteSize("m,host=a v=1,w=2i 10\nm,host=b\\ c v=1 10");
   for (const [line, isKnown] of [
     ["m,host=a w=3i,v=4 11", true],
     ["m,host=b\\ c w=5i 12", true],

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SpreadSeries } from "../../../../test/support/spread-series.ts";
+import { SeriesShards } from "../../../../test/support/spread-series.ts";
 
 test("exportPoints() copies values of all types to another shard in several batches", async (t) => {
-  const series = await SpreadSeries.start(t, { count: 2, spread: 1 });
+  const series = await SeriesShards.start(t, { count: 2, spread: 1 });
   const lines = Array.from({ length: 60 }, (_, at) => {
     const fields = [
       `f=${at}.5`,

@@ -9,7 +9,7 @@ import { pointsOf, seriesBatch, valueAt } from "../../../../test/support/series-
 import type { TestPoint, TestValue } from "../../../../test/support/series-batch.ts";
 import { SeriesModel } from "../../../../test/support/series-model.ts";
 import { testFieldIds, testPoints, testTimes } from "../../../../test/support/series-values.ts";
-import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
+import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import type { PointBatch, SeriesView } from "../columns/series-scan.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
@@ -71,7 +71,7 @@ class Pair {
     log.failNext(new CronosError("IO", "No such luck"));
     await assert.rejects(shard.execute((tx) => this.storage.write(tx, batch)));
     await clock.advance(1000);
-    await turn();
+    await nextTick();
   }
 
   async dropWindow(window: number): Promise<void> {
@@ -265,7 +265,7 @@ test("SeriesStorage matches a simple map after any sequence of operations", asyn
     fc.asyncProperty(fc.array(steps, { maxLength: 25 }), headBytes, async (program, bytes) => {
       const pair = await Pair.open(bytes);
       for (const step of program) await step(pair);
-      await turn();
+      await nextTick();
       const all = { from: -(2n ** 63n), to: 2n ** 63n - 1n, descending: false, fieldIds };
       pair.checkAll(all);
       await pair.close();

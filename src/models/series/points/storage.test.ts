@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
-import { hasCode, openTestShard, turn } from "../../../../test/support/test-shard.ts";
+import { hasCode, openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import { BATCH_ROWS_MAX, SeriesStorage } from "./storage.ts";
 
 const batch = seriesBatch([{ seriesId: 1, time: 0n, fields: { 1: 1 } }]);
@@ -22,7 +22,7 @@ test("SeriesStorage seals and merges after a period without writes", async () =>
     await shard.execute((tx) => storage.write(tx, batch));
     assert.equal(storage.headStats.points, 1);
     await clock.advance(60_000);
-    for (let turns = 0; turns < 20; turns++) await turn();
+    for (let turns = 0; turns < 20; turns++) await nextTick();
   }
   assert.equal(storage.headStats.points, 0);
   const [window] = storage.windows();

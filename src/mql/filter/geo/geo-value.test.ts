@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encoded } from "../../../../test/support/documents-fixture.ts";
-import { coast, polygon } from "../../../../test/support/large-shapes.ts";
+import { encodeObject } from "../../../../test/support/documents-fixture.ts";
+import { coastlineRing, polygon } from "../../../../test/support/large-shapes.ts";
 import { workMeter } from "../../../base/work-meter.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { geoFieldOf, geoValueAt, showGeoValue } from "./geo-value.ts";
 
 test("geoFieldOf() and showGeoValue() do not decode a large shape", () => {
-  const bytes = encoded(polygon(coast(5_000)));
+  const bytes = encodeObject(polygon(coastlineRing(5_000)));
   const before = workMeter.done;
   const value = geoValueAt(bytes, bsonTypes.document, 0);
   assert.equal(geoFieldOf(value, "type"), "Polygon");

@@ -1,14 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bson, documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
+import { bson, documentOf, encodeObject } from "../../../../test/support/documents-fixture.ts";
 import {
-  coast,
-  islands,
+  coastlineRing,
+  islandRings,
   multiPolygon,
   polygon,
-  star,
+  starRing,
 } from "../../../../test/support/large-shapes.ts";
-import { paused, pausedResults } from "../../../../test/support/paused-steps.ts";
+import {
+  runAssertingPauses,
+  runPipelineAssertingPauses,
+} from "../../../../test/support/paused-steps.ts";
 import { workMeter } from "../../../base/work-meter.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { compileSort } from "../../compile-sort.ts";
@@ -33,21 +36,21 @@ const intersects = ($geometry: object) => ({ $geoIntersects: { $geometry } });
 const points = (coordinates: unknown) => ({ type: "MultiPoint", coordinates });
 
 test("geo conditions pause within large shapes", () => {
-  const outer = coast(5_000);
-  const inner = coast(25_000, 9.9);
+  const outer = coastlineRing(5_000);
+  const inner = coastlineRing(25_000, 9.9);
   const cases = [
     [within(polygon(outer)), polygon(inner), true],
     [within(polygon(outer)), polygon(outer), true],
-    [within(polygon(outer)), multiPolygon(islands(1_000)), true],
+    [within(polygon(outer)), multiPolygon(islandRings(1_000)), true],
     [intersects({ type: "LineString", coordinates: outer }), polygon(inner), false],
-    [intersects(points(outer)), points(coast(300, 5)), false],
-    [{ $geoWithin: { $polygon: outer } }, coast(300, 30), false],
+    [intersects(points(outer)), points(coastlineRing(300, 5)), false],
+    [{ $geoWithin: { $polygon: outer } }, coastlineRing(300, 30), false],
     [{ $geoWithin: { $centerSphere: [[20, 40], 1] } }, polygon(inner), true],
     [{ $nearSphere: [0, 0] }, polygon(inner), true],
   ] as const;
   for (const [at, [condition, a, expected]] of cases.entries()) {
     const { matches } = compileFilter(documentOf({ a: condition }), { now: 0 });
-    const steps = computeWithPauses(matches, encoded({ a }));
+    const steps = computeWithPauses(matches, encodeObject({ a }));
     for (let pauses = 0; ; pauses++) {
       const before = workMeter.done;
       const { done, value } = withPauses(undefined, () => steps.next());
@@ -60,16 +63,23 @@ test("geo conditions pause within large shapes", () => {
 });
 
 test("a geo condition that cannot pause has a limit", () => {
-  const filter = documentOf({ a: intersects(points(coast(7_000))) });
+  const filter = documentOf({ a: intersects(points(coastlineRing(7_000))) });
   const { matches } = compileFilter(filter, { now: 0 });
-  assert.throws(() => matches(encoded({ a: points(coast(7_000, 5)) })), /more than 10000000 steps/);
+  assert.throws(
+    () => matches(encodeObject({ a: points(coastlineRing(7_000, 5)) })),
+    /more than 10000000 steps/,
+  );
 });
 
 test("large borders are validated and covered with little work", () => {
-  const lakes = islands(3_000);
-  const shapes = [polygon(coast(100_000)), multiPolygon(lakes), polygon(coast(9_000), ...lakes)];
+  const lakes = islandRings(3_000);
+  const shapes = [
+    polygon(coastlineRing(100_000)),
+    multiPolygon(lakes),
+    polygon(coastlineRing(9_000), ...lakes),
+  ];
   for (const shape of shapes) {
-    const value = geoValueAt(encoded(shape), bsonTypes.document, 0);
+    const value = geoValueAt(encodeObject(shape), bsonTypes.document, 0);
     const work = workOf(() => {
       checkGeometry(value);
       assert.notEqual(new SphereCells().cellsOf(value).length, 0);
@@ -79,7 +89,7 @@ test("large borders are validated and covered with little work", () => {
 });
 
 test("validation finds one wrong vertex anywhere in a ring", () => {
-  const ring = coast(100);
+  const ring = coastlineRing(100);
   for (let at = 1; at < 100; at++) {
     const [x = 0, y = 0] = ring[(at + 50) % 100] ?? [];
     const check = (place: number[]) => () => checkGeometry(bson(polygon(ring.with(at, place))));
@@ -89,7 +99,7 @@ test("validation finds one wrong vertex anywhere in a ring", () => {
 });
 
 test("quadratic validation ends with an error, also when it is spread over several shapes", () => {
-  for (const shapes of [[star(20_000)], Array.from({ length: 8 }, () => star(4_000))]) {
+  for (const shapes of [[starRing(20_000)], Array.from({ length: 8 }, () => starRing(4_000))]) {
     const budget = new ValidationBudget();
     const check = () => shapes.forEach((ring) => checkGeometry(bson(polygon(ring)), budget));
     const work = workOf(() => assert.throws(check, /more than \d+ steps to validate/));
@@ -98,22 +108,25 @@ test("quadratic validation ends with an error, also when it is spread over sever
 });
 
 test("$geoNear and sorts by distance pause within large shapes", () => {
-  const documents = [coast(30_000, 5), coast(100)].map((ring, n) => {
-    return encoded({ n, a: polygon(ring) });
+  const documents = [coastlineRing(30_000, 5), coastlineRing(100)].map((ring, n) => {
+    return encodeObject({ n, a: polygon(ring) });
   });
   for (const options of [{ key: "a", includeLocs: "place" }, {}]) {
     const $geoNear = { near: [0, 0], spherical: true, distanceField: "d", ...options };
-    assert.deepEqual(pausedResults([{ $geoNear }], documents), [1, 0]);
+    assert.deepEqual(runPipelineAssertingPauses([{ $geoNear }], documents), [1, 0]);
   }
   const filter = compileFilter(documentOf({ a: { $nearSphere: [0, 0] } }), { now: 0 });
   const order = compileSort(documentOf({ d: { $meta: "geoNearDistance" } }), { now: 0, filter });
-  assert.deepEqual(paused(sortDocuments(documents, order, {}), "sort"), documents.toReversed());
+  assert.deepEqual(
+    runAssertingPauses(sortDocuments(documents, order, {}), "sort"),
+    documents.toReversed(),
+  );
 });
 
 test("a query with too many vertices or rings is rejected before its shapes are parsed", () => {
-  const half = { a: within(multiPolygon(islands(2_501))) };
+  const half = { a: within(multiPolygon(islandRings(2_501))) };
   for (const [given, message] of [
-    [{ a: within(polygon(coast(150_000))) }, /150001 vertices in 1 rings/],
+    [{ a: within(polygon(coastlineRing(150_000))) }, /150001 vertices in 1 rings/],
     [{ $or: [half, half] }, /in 5002 rings/],
   ] as const) {
     const filter = documentOf(given);

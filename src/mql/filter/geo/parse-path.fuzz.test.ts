@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { encoded } from "../../../../test/support/documents-fixture.ts";
+import { encodeObject } from "../../../../test/support/documents-fixture.ts";
 import { rounds } from "../../../../test/support/torture.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { bsonTypes } from "../../../bson/types.ts";
@@ -32,7 +32,7 @@ function outcomeOf(value: GeoValue): unknown {
 
 test("GeoJSON gives the same geometry or error, encoded or decoded", () => {
   const property = fc.property(shapes, (shape) => {
-    const value = geoValueAt(encoded(shape), bsonTypes.document, 0);
+    const value = geoValueAt(encodeObject(shape), bsonTypes.document, 0);
     assert.deepEqual(outcomeOf(value), outcomeOf(decodeGeoValue(value)));
     assert.equal(showGeoValue(value), showValue(decodeGeoValue(value)));
   });

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, encoded, plain } from "../../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject, toPlain } from "../../../../test/support/documents-fixture.ts";
 import { compileExplainableClause } from "./clause-reasons.ts";
 
 test("a clause can also explain why it matches", () => {
   const clause = compileExplainableClause(documentOf({ a: { $gt: 3, $not: { $in: [7] } } }));
   const reason = (a: number) => {
-    const document = encoded({ a });
-    return plain(clause.reason(document, clause.matches(document)));
+    const document = encodeObject({ a });
+    return toPlain(clause.reason(document, clause.matches(document)));
   };
   const more = { operatorName: "$gt", specifiedAs: { a: { $gt: 3 } } };
   const among = { operatorName: "$in", specifiedAs: { a: { $in: [7] } } };

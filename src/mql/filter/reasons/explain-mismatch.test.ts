@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, encoded, plain } from "../../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject, toPlain } from "../../../../test/support/documents-fixture.ts";
 import { explainMismatch } from "./explain-mismatch.ts";
 
 const age = { properties: { age: { minimum: 18 } }, additionalProperties: false };
@@ -18,16 +18,16 @@ const texts: readonly (readonly [validator: object, document: object, text: stri
 
 test("explainMismatch() summarizes the first reason", () => {
   for (const [validator, document, text] of texts) {
-    const found = explainMismatch(documentOf({ ...validator }), encoded({ ...document }));
+    const found = explainMismatch(documentOf({ ...validator }), encodeObject({ ...document }));
     assert.equal(found.text, text);
   }
 });
 
 test("explainMismatch() leaves out values that are too long", () => {
   const filter = documentOf({ $or: [{ a: 5 }, { a: { $size: 2 } }] });
-  const { details } = explainMismatch(filter, encoded({ a: "x".repeat(2_000_000) }));
+  const { details } = explainMismatch(filter, encodeObject({ a: "x".repeat(2_000_000) }));
   const size = { operatorName: "$size", reason: "type did not match" };
-  assert.deepEqual(plain(details), {
+  assert.deepEqual(toPlain(details), {
     operatorName: "$or",
     clausesNotSatisfied: [
       { index: 0, details: { operatorName: "$eq", reason: "comparison failed" } },

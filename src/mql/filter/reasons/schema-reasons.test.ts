@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, encoded, plain } from "../../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject, toPlain } from "../../../../test/support/documents-fixture.ts";
 import { documentAsRawValue, schemaFailureReasons } from "./schema-reasons.ts";
 
 test("schemaFailureReasons() has a reason for each keyword that is not satisfied", () => {
@@ -10,7 +10,9 @@ test("schemaFailureReasons() has a reason for each keyword that is not satisfied
     { operatorName: "bsonType", ...type, consideredValue: "x", consideredType: "string" },
   ];
   assert.deepEqual(
-    schemaFailureReasons(documentOf(schema), documentAsRawValue(encoded({ a: "x" }))).map(plain),
+    schemaFailureReasons(documentOf(schema), documentAsRawValue(encodeObject({ a: "x" }))).map(
+      toPlain,
+    ),
     [
       { operatorName: "properties", propertiesNotSatisfied: [{ propertyName: "a", details }] },
       {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encoded } from "../../../../test/support/documents-fixture.ts";
+import { encodeObject } from "../../../../test/support/documents-fixture.ts";
 import { mongoCodeOf } from "../../mql-error.ts";
 import { TextIndex } from "./text-index.ts";
 import { compileTextSearch } from "./text-search.ts";
@@ -17,7 +17,7 @@ const document = {
 
 test("textsOf() returns the indexed strings with their weights and languages", () => {
   const english = { language: "english" };
-  assert.deepEqual(new TextIndex({ weights }).textsOf(encoded(document)), [
+  assert.deepEqual(new TextIndex({ weights }).textsOf(encodeObject(document)), [
     { text: "Coffee", weight: 10, ...english },
     { text: "the cake", weight: 1, ...english },
     { text: "the tea", weight: 1, language: "none" },
@@ -29,13 +29,13 @@ test("textsOf() returns the indexed strings with their weights and languages", (
     ],
     language: "none",
   });
-  const found = all.textsOf(encoded(document)).map(({ text, weight }) => `${text} ${weight}`);
+  const found = all.textsOf(encodeObject(document)).map(({ text, weight }) => `${text} ${weight}`);
   assert.deepEqual(found, ["Coffee 2", "tea 1", "the cake 1", "the tea 1"]);
 });
 
 test("a match is scored with its field's weight and its text's language", () => {
   const score = (index: TextIndex, text: string) => {
-    return compileTextSearch(new Map([["$search", text]]), index).score(encoded(document));
+    return compileTextSearch(new Map([["$search", text]]), index).score(encodeObject(document));
   };
   const plain = new TextIndex({ weights, language: "none" });
   assert.equal(score(plain, "coffee"), 11);
@@ -53,7 +53,7 @@ test("check() rejects unknown languages", () => {
     [{ language: "klingon", lang: "German", body: { lang: 5 } }, undefined],
   ] as const;
   for (const [refused, code] of cases) {
-    const check = () => index.check(encoded({ title: "a", ...refused }));
+    const check = () => index.check(encodeObject({ title: "a", ...refused }));
     if (code === undefined) check();
     else assert.throws(check, (error) => mongoCodeOf(error) === code);
   }

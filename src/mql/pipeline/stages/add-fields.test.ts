@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 test("$addFields and $set add and change fields, and leave the others", () => {
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$addFields":{"c":{"$add":["$a",1]},"a":"x"}}]`,
       `[{"_id":1,"a":1,"b":2}]`,
@@ -20,7 +20,7 @@ test("$addFields and $set add and change fields, and leave the others", () => {
 });
 
 test("$addFields rejects conflicting specifications", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$addFields":1}]`, "[]", "40272 $addFields specification stage must be an object, got int"],
     [
       `[{"$set":{"a":1,"a.b":2}}]`,

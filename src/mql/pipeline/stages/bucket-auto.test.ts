@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 const values = `[{"v":3},{"v":1},{"v":2},{"v":2},{"v":8},{"v":5}]`;
 
@@ -8,7 +8,7 @@ function buckets(argument: string): string {
 }
 
 test("$bucketAuto makes ranges of about the same size", () => {
-  checkCases([
+  checkPipelineCases([
     [
       buckets(`"buckets":3`),
       values,
@@ -31,7 +31,7 @@ test("$bucketAuto makes ranges of about the same size", () => {
 });
 
 test("$bucketAuto rounds boundaries to a granularity", () => {
-  checkCases([
+  checkPipelineCases([
     [
       buckets(`"buckets":3,"granularity":"R5"`),
       `[{"v":0},{"v":0},{"v":3},{"v":7},{"v":20},{"v":30}]`,
@@ -47,7 +47,7 @@ test("$bucketAuto rounds boundaries to a granularity", () => {
 });
 
 test("$bucketAuto refuses wrong arguments", () => {
-  checkCases([
+  checkPipelineCases([
     [
       buckets(`"buckets":0`),
       "[]",

@@ -1,10 +1,10 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 const documents = `[{"v":1},{"v":5},{"v":12},{"v":5.5},{"v":30},{"v":"x"}]`;
 
 test("$bucket groups by ranges", () => {
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$bucket":{"groupBy":"$v","boundaries":[0,5,20],"default":"other"}}]`,
       documents,
@@ -19,7 +19,7 @@ test("$bucket groups by ranges", () => {
 });
 
 test("$bucket needs a default for values outside all ranges", () => {
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$bucket":{"groupBy":"$v","boundaries":[0,5]}}]`,
       `[{"v":5}]`,
@@ -30,7 +30,7 @@ test("$bucket needs a default for values outside all ranges", () => {
 
 test("$bucket refuses wrong arguments", () => {
   const bucket = (more: string) => `[{"$bucket":{"groupBy":"$v",${more}}}]`;
-  checkCases([
+  checkPipelineCases([
     [
       bucket(`"boundaries":[1]`),
       "[]",
@@ -60,7 +60,7 @@ test("$bucket refuses wrong arguments", () => {
 });
 
 test("$sortByCount returns the most frequent value first", () => {
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$sortByCount":"$v"}]`,
       `[{"v":1},{"v":2},{"v":2}]`,

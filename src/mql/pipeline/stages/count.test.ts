@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 test("$count counts documents, and returns nothing for empty input", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$count":"n"}]`, `[{"a":1},{"a":2}]`, `[{"n":2}]`],
     [`[{"$match":{"a":5}},{"$count":"n"}]`, `[{"a":1},{"a":2}]`, `[]`],
     [`[{"$count":""}]`, "[]", "40157 the count field must be a non-empty string"],

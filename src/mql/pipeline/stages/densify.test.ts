@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 function densify(range: string, more = ""): string {
   return `[{"$densify":{"field":"v",${more}"range":${range}}}]`;
@@ -8,7 +8,7 @@ function densify(range: string, more = ""): string {
 const byKey = `"partitionByFields":["k"],`;
 
 test("$densify fills gaps between numbers", () => {
-  checkCases([
+  checkPipelineCases([
     [
       densify(`{"step":1,"bounds":"full"}`),
       `[{"v":4},{"v":0,"x":1},{"v":2.5},{}]`,
@@ -40,7 +40,7 @@ test("$densify fills gaps between numbers", () => {
 });
 
 test("$densify refuses wrong arguments", () => {
-  checkCases([
+  checkPipelineCases([
     [
       densify(`{"step":0,"bounds":"full"}`),
       "[]",

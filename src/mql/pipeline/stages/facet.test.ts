@@ -4,14 +4,14 @@ import { parseExtendedJson } from "../../../bson/extended-json.ts";
 import { isArray } from "../../../bson/types.ts";
 import type { BsonArray } from "../../../bson/types.ts";
 import {
-  checkCases,
+  checkPipelineCases,
   runPipeline,
-  sourcesOf,
+  pipelineSourcesOf,
   testContext,
 } from "../../../../test/support/pipeline-cases.ts";
 
 test("$facet gives the same documents to several pipelines", () => {
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$facet":{"all":[],"few":[{"$skip":1},{"$limit":1}],"n":[{"$match":{"a":{"$gt":1}}},
         {"$count":"n"}],
@@ -37,7 +37,7 @@ test("$facet stops reading when all its pipelines have finished", () => {
       while (true) yield new Map([["_id", read++]]);
     },
   };
-  const run = { sources: sourcesOf({}), context: testContext };
+  const run = { sources: pipelineSourcesOf({}), context: testContext };
   const [result] = runPipeline(stages as BsonArray, documents, run);
   const lengths = [...(result?.values() ?? [])].map((each) => isArray(each) && each.length);
   assert.deepEqual(lengths, [3, 200]);

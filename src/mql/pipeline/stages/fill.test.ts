@@ -1,12 +1,12 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 const documents = `[{"k":"a","t":1,"v":1},{"k":"a","t":2,"v":null},{"k":"b","t":2,"v":9},{"k":"a",
   "t":3,"v":5},
   {"k":"b","t":3}]`;
 
 test("$fill puts values in place of null and missing ones", () => {
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$fill":{"output":{"v":{"value":{"$add":["$t",10]}}}}}]`,
       `[{"t":1,"v":1},{"t":2,"v":null},{"t":3}]`,
@@ -28,7 +28,7 @@ test("$fill puts values in place of null and missing ones", () => {
 });
 
 test("$fill refuses wrong arguments", () => {
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$fill":{"output":{}}}]`,
       "[]",

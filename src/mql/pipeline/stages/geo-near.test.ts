@@ -1,10 +1,10 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 const documents = `[{"_id":1,"at":[3,4]},{"_id":2,"at":[1,0]},{"_id":3},{"_id":4,"at":[0,10]}]`;
 
 test("$geoNear returns the nearest documents first", () => {
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$geoNear":{"near":[0,0],"distanceField":"d.x","key":"at","maxDistance":6}}]`,
       documents,
@@ -28,7 +28,7 @@ test("$geoNear returns the nearest documents first", () => {
 });
 
 test("$geoNear refuses wrong arguments", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$geoNear":{}}]`, "[]", "5860400 $geoNear requires a 'near' argument"],
     [`[{"$geoNear":{"limit":1}}]`, "[]", "2 Unknown argument to $geoNear: limit"],
     [

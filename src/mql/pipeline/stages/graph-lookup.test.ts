@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 const collections = {
   staff: `[{"_id":1,"name":"a","boss":"b"},{"_id":2,"name":"b","boss":["c","d"]},
@@ -13,7 +13,7 @@ function search(more: string): string {
 }
 
 test("$graphLookup follows connections", () => {
-  checkCases(
+  checkPipelineCases(
     [
       [search(`,"startWith":"$s"`), `[{"_id":1,"s":"a"}]`, `[{"_id":1,"r":[1,2,3,4,6]}]`],
       [search(`,"startWith":"$s"`), `[{"_id":1,"s":["d","z"]}]`, `[{"_id":1,"r":[4,6]}]`],
@@ -36,7 +36,7 @@ test("$graphLookup follows connections", () => {
 });
 
 test("$graphLookup refuses wrong arguments", () => {
-  checkCases([
+  checkPipelineCases([
     [search(`,"startWith":1,"x":1`), "[]", "40104 Unknown argument to $graphLookup: x"],
     [
       search(`,"startWith":1,"maxDepth":"a"`),

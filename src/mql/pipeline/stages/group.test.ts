@@ -1,10 +1,10 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 const documents = `[{"k":"a","v":1},{"k":"b","v":2},{"k":"a","v":3.5},{"v":4},{"k":null,"v":"x"}]`;
 
 test("$group makes one document for each key", () => {
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$group":{"_id":"$k","n":{"$sum":1},"s":{"$sum":"$v"},"m":{"$avg":"$v"}}}]`,
       documents,
@@ -33,7 +33,7 @@ test("$group makes one document for each key", () => {
 });
 
 test("$group refuses wrong arguments", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$group":1}]`, "[]", "15947 a group's fields must be specified in an object"],
     [`[{"$group":{"n":{"$sum":1}}}]`, "[]", "15955 a group specification must include an _id"],
     [`[{"$group":{"_id":1,"n":1}}]`, "[]", "40234 The field 'n' must be an accumulator object"],

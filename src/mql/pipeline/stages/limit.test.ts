@@ -1,10 +1,10 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 const documents = `[{"a":1},{"a":2},{"a":3},{"a":4},{"a":5}]`;
 
 test("$limit and $skip take a part of the documents", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$limit":2}]`, documents, `[{"a":1},{"a":2}]`],
     [`[{"$skip":3}]`, documents, `[{"a":4},{"a":5}]`],
     [`[{"$skip":1},{"$limit":3},{"$skip":1},{"$limit":9}]`, documents, `[{"a":3},{"a":4}]`],
@@ -15,7 +15,7 @@ test("$limit and $skip take a part of the documents", () => {
 });
 
 test("$limit and $skip reject invalid counts", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$limit":0}]`, "[]", "15958 the limit must be positive"],
     [
       `[{"$limit":-1}]`,

@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 const collections = {
   other: `[{"_id":10,"k":5,"n":{"m":1}},{"_id":11,"k":[6,7]},{"_id":12,"k":7},{"_id":13},
@@ -7,7 +7,7 @@ const collections = {
 };
 
 test("$lookup joins by fields", () => {
-  checkCases(
+  checkPipelineCases(
     [
       [
         `[{"$lookup":{"from":"other","localField":"r","foreignField":"k","as":"j"}},
@@ -34,7 +34,7 @@ test("$lookup joins by fields", () => {
 });
 
 test("$lookup runs a pipeline", () => {
-  checkCases(
+  checkPipelineCases(
     [
       [
         `[{"$lookup":{"from":"other","let":{"m":"$m"},"as":"j",
@@ -98,5 +98,7 @@ test("$lookup refuses wrong arguments", () => {
         "stage",
     ],
   ];
-  checkCases(cases.map(([argument, text]) => [`[{"$lookup":${argument}}]`, "[]", `9 ${text}`]));
+  checkPipelineCases(
+    cases.map(([argument, text]) => [`[{"$lookup":${argument}}]`, "[]", `9 ${text}`]),
+  );
 });

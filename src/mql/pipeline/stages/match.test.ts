@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 test("$match takes the documents that its filter matches", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$match":{"a":{"$gt":1}}}]`, `[{"a":1},{"a":2},{"b":3}]`, `[{"a":2}]`],
     [
       `[{"$limit":2},{"$match":{"$expr":{"$eq":["$a","$b"]}}}]`,

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseExtendedJson, printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonArray } from "../../../bson/types.ts";
 import { compilePipeline } from "../compile-pipeline.ts";
-import { checkCases, testContext } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases, testContext } from "../../../../test/support/pipeline-cases.ts";
 
 function endOf(stage: string) {
   const end = compilePipeline(parseExtendedJson(`[${stage}]`) as BsonArray, testContext).end;
@@ -31,7 +31,7 @@ test("$out and $merge are the end of a pipeline, with all their options", () => 
 });
 
 test("$out and $merge refuse wrong arguments", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$out":1}]`, "[]", "16990 $out only supports a string or object argument, but found int"],
     [`[{"$out":"a$b"}]`, "[]", "73 invalid $out target namespace: a$b"],
     [`[{"$merge":1}]`, "[]", "14 $merge requires a string or object argument, but found int"],

@@ -1,10 +1,10 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 const document = `[{"_id":1,"a":1,"b":{"c":2,"d":3},"e":[{"c":4,"d":5},6,[{"c":7}]]}]`;
 
 test("$project includes fields in the order of the document", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$project":{"b":1,"a":1}}]`, document, `[{"_id":1,"a":1,"b":{"c":2,"d":3}}]`],
     [`[{"$project":{"_id":0,"b.c":1}}]`, document, `[{"b":{"c":2}}]`],
     [`[{"$project":{"b":{"c":true}}}]`, document, `[{"_id":1,"b":{"c":2}}]`],
@@ -15,7 +15,7 @@ test("$project includes fields in the order of the document", () => {
 });
 
 test("$project and $unset exclude fields", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$project":{"e":0,"b.c":0}}]`, document, `[{"_id":1,"a":1,"b":{"d":3}}]`],
     [`[{"$project":{"_id":0,"e":0,"b":0}}]`, document, `[{"a":1}]`],
     [`[{"$project":{"_id":0}}]`, `[{"_id":1,"a":2}]`, `[{"a":2}]`],
@@ -25,7 +25,7 @@ test("$project and $unset exclude fields", () => {
 });
 
 test("$project computes fields, new ones at the end", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$project":{"x":"$b.c","a":1}}]`, document, `[{"_id":1,"a":1,"x":2}]`],
     [`[{"$project":{"_id":0,"n":{"m":{"$add":["$a",1]}}}}]`, document, `[{"n":{"m":2}}]`],
     [`[{"$project":{"_id":"$a","x":"$none"}}]`, document, `[{"_id":1}]`],
@@ -38,7 +38,7 @@ test("$project computes fields, new ones at the end", () => {
 
 test("$project rejects conflicting specifications", () => {
   const invalid = "Invalid $project :: caused by ::";
-  checkCases([
+  checkPipelineCases([
     [`[{"$project":1}]`, "[]", "15969 $project specification must be an object"],
     [
       `[{"$project":{}}]`,

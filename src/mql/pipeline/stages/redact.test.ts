@@ -1,9 +1,9 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 test("$redact evaluates its expression for each subdocument", () => {
   const condition = `{"$cond":[{"$eq":["$l",5]},"$$PRUNE","$$DESCEND"]}`;
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$redact":${condition}}]`,
       `[{"l":1,"a":{"l":5,"x":1},"b":[{"l":5},{"l":2,"c":{"l":5}},7],"d":{"x":1}},{"l":5}]`,

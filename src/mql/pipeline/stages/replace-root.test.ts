@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 test("$replaceRoot and $replaceWith replace each document with a computed one", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$replaceRoot":{"newRoot":"$a"}}]`, `[{"_id":1,"a":{"b":2}}]`, `[{"b":2}]`],
     [
       `[{"$replaceWith":{"$mergeObjects":[{"x":0},"$a"]}}]`,

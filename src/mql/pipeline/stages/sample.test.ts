@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { parseExtendedJson } from "../../../bson/extended-json.ts";
 import type { BsonArray } from "../../../bson/types.ts";
 import {
-  checkCases,
+  checkPipelineCases,
   runPipeline,
-  sourcesOf,
+  pipelineSourcesOf,
   testContext,
 } from "../../../../test/support/pipeline-cases.ts";
 
@@ -17,7 +17,7 @@ test("$sample gives each document the same chance", () => {
     state = (state * 48_271) % 2_147_483_647;
     return state / 2_147_483_647;
   };
-  const run = { sources: sourcesOf({}), context: { ...testContext, random } };
+  const run = { sources: pipelineSourcesOf({}), context: { ...testContext, random } };
   const stages = parseExtendedJson(`[{"$sample":{"size":3}}]`) as BsonArray;
   for (let round = 0; round < 1000; round++) {
     const sample = runPipeline(stages, documents, run).map((each) => each.get("at") as number);
@@ -28,7 +28,7 @@ test("$sample gives each document the same chance", () => {
 });
 
 test("$sample gives all documents if there are fewer, and refuses wrong arguments", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$sample":{"size":5}},{"$count":"n"}]`, `[{},{}]`, `[{"n":2}]`],
     [`[{"$sample":{}}]`, "[]", "28749 $sample stage must specify a size"],
     [`[{"$sample":{"size":0}}]`, "[]", "28747 size argument to $sample must be a positive integer"],

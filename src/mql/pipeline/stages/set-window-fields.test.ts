@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 const documents = `[{"_id":1,"k":"a","t":1,"v":1},{"_id":2,"k":"b","t":1,"v":2},{"_id":3,"k":"a",
   "t":5,"v":3},
@@ -10,7 +10,7 @@ function windows(output: string, more = `"partitionBy":"$k","sortBy":{"t":1},`):
 }
 
 test("$setWindowFields supports document windows", () => {
-  checkCases([
+  checkPipelineCases([
     [
       windows(
         `{"s":{"$sum":"$v","window":{"documents":["unbounded","current"]}},
@@ -47,7 +47,7 @@ test("$setWindowFields supports document windows", () => {
 
 test("$setWindowFields supports range and time windows", () => {
   const date = (day: number) => `{"$date":"2024-01-${day}T00:00:00Z"}`;
-  checkCases([
+  checkPipelineCases([
     [
       windows(
         `{"a":{"$push":"$v","window":{"range":[-1,1]}},"c":{"$push":"$v",
@@ -71,7 +71,7 @@ test("$setWindowFields supports range and time windows", () => {
 });
 
 test("$setWindowFields refuses wrong arguments", () => {
-  checkCases([
+  checkPipelineCases([
     [windows(`{"a":{"$foo":1}}`), "[]", "9 Unrecognized window function, $foo"],
     [windows(`{"a":{"x":1}}`), "[]", "9 Expected a $-prefixed window function, x"],
     [windows(`{"a":{"$sum":1,"x":1}}`), "[]", "9 Window function found an unknown argument: x"],

@@ -1,10 +1,10 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 const documents = `[{"_id":1,"a":3},{"_id":2,"a":1},{"_id":3},{"_id":4,"a":2},{"_id":5,"a":1}]`;
 
 test("$sort orders documents, and keeps only as many as a later $limit needs", () => {
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$sort":{"a":1,"_id":-1}},{"$project":{"_id":1}}]`,
       documents,

@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 test("$unionWith adds the documents of another collection", () => {
-  checkCases(
+  checkPipelineCases(
     [
       [`[{"$unionWith":"o"}]`, `[{"_id":1}]`, `[{"_id":1},{"_id":5,"a":1},{"_id":6,"a":2}]`],
       [

@@ -1,11 +1,11 @@
 import { test } from "node:test";
-import { checkCases } from "../../../../test/support/pipeline-cases.ts";
+import { checkPipelineCases } from "../../../../test/support/pipeline-cases.ts";
 
 const documents = `[{"_id":1,"a":[1,{"b":2}]},{"_id":2,"a":[]},{"_id":3,"a":null},{"_id":4},
   {"_id":5,"a":9}]`;
 
 test("$unwind makes a document for each element", () => {
-  checkCases([
+  checkPipelineCases([
     [`[{"$unwind":"$a"}]`, documents, `[{"_id":1,"a":1},{"_id":1,"a":{"b":2}},{"_id":5,"a":9}]`],
     [
       `[{"$unwind":{"path":"$a","preserveNullAndEmptyArrays":true}}]`,
@@ -33,7 +33,7 @@ test("$unwind makes a document for each element", () => {
 });
 
 test("$unwind refuses wrong arguments", () => {
-  checkCases([
+  checkPipelineCases([
     [
       `[{"$unwind":"a"}]`,
       "[]",

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { status } from "@grpc/grpc-js";
-import { asking, openExchange, opening } from "../../../../test/support/exchange-caller.ts";
+import {
+  unaryCallEnvelopes,
+  openExchange,
+  openCallEnvelope,
+} from "../../../../test/support/exchange-caller.ts";
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
@@ -18,7 +22,9 @@ function event(id: string): Buffer {
 test("an exchange answers each call, and ends when its client does", async (t) => {
   const { address, database } = await serveDatabase(t);
   const exchange = openExchange(t, address);
-  const calls = Array.from({ length: 2000 }, (_, at) => asking(at + 1, publish, event(`e${at}`)));
+  const calls = Array.from({ length: 2000 }, (_, at) =>
+    unaryCallEnvelopes(at + 1, publish, event(`e${at}`)),
+  );
   exchange.send(...calls.flat());
   exchange.stream.end();
   assert.equal((await exchange.ended).code, status.OK);
@@ -34,17 +40,17 @@ test("an invalid call fails without affecting other calls", async (t) => {
   const exchange = openExchange(t, (await serveDatabase(t)).address);
   const message = { kind: "MESSAGE", bytes: event("a") };
   exchange.send(
-    opening(1, "EventService/Unknown"),
-    opening(2, "EnvelopeService/Exchange"),
-    opening(3, publish, "a:".padEnd(70_000, "b")),
-    ...asking(4, "TopicService/ConfigureTopic", Buffer.of(0x0a, 0xff)),
-    opening(5, publish),
+    openCallEnvelope(1, "EventService/Unknown"),
+    openCallEnvelope(2, "EnvelopeService/Exchange"),
+    openCallEnvelope(3, publish, "a:".padEnd(70_000, "b")),
+    ...unaryCallEnvelopes(4, "TopicService/ConfigureTopic", Buffer.of(0x0a, 0xff)),
+    openCallEnvelope(5, publish),
     { call: 5, kind: "END" },
-    opening(6, publish),
+    openCallEnvelope(6, publish),
     { call: 6, ...message },
     { call: 6, ...message },
     { call: 99, ...message },
-    ...asking(7, publish, event("a")),
+    ...unaryCallEnvelopes(7, publish, event("a")),
   );
   const ends = await Promise.all([1, 2, 3, 4, 5, 6, 7].map((id) => exchange.next(id, "STATUS")));
   assert.deepEqual(
@@ -58,7 +64,7 @@ test("malformed bytes or a duplicate call number end the exchange", async (t) =>
   const malformed = openExchange(t, address);
   const doubled = openExchange(t, address);
   malformed.stream.write(Buffer.of(0x0a, 0x05, 0x08));
-  doubled.send(opening(1, publish), opening(1, publish));
+  doubled.send(openCallEnvelope(1, publish), openCallEnvelope(1, publish));
   assert.match((await malformed.ended).details, /ends inside a field/);
   assert.match((await doubled.ended).details, /not in use, not 1$/);
 });
@@ -69,7 +75,7 @@ test("a call that sends beyond its window is ended", async (t) => {
   const bytes = messageDefinition("DataRequest").serialize(request);
   const length = (2 * FLOW_WINDOW_BYTES) / 1000;
   const messages = Array.from({ length }, () => ({ call: 1, kind: "MESSAGE", bytes }));
-  exchange.send(opening(1, "DataService/Transact"), ...messages);
+  exchange.send(openCallEnvelope(1, "DataService/Transact"), ...messages);
   assert.match(String((await exchange.next(1, "STATUS")).bytes), /beyond the window/);
 });
 
@@ -77,12 +83,12 @@ test("a shutdown answers the calls in progress, refuses new ones and ends with O
   const { listener, caller, events } = await serveFakeEvents(t);
   caller.close();
   const exchange = openExchange(t, listener.address);
-  const [begun, ...rest] = asking(1, publish, event("a"));
-  exchange.send(begun ?? {}, ...asking(2, publish, event("b")));
+  const [begun, ...rest] = unaryCallEnvelopes(1, publish, event("a"));
+  exchange.send(begun ?? {}, ...unaryCallEnvelopes(2, publish, event("b")));
   await exchange.next(2, "STATUS");
   const drained = listener.drain();
   await exchange.next(0, "REFUSED");
-  exchange.send(...asking(3, publish, event("c")), ...rest);
+  exchange.send(...unaryCallEnvelopes(3, publish, event("c")), ...rest);
   await exchange.next(3, "REFUSED");
   assert.equal((await exchange.next(1, "STATUS")).number, status.OK);
   assert.equal((await exchange.ended).code, status.OK);

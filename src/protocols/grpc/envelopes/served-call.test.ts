@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { status } from "@grpc/grpc-js";
-import { asking, openExchange, opening } from "../../../../test/support/exchange-caller.ts";
+import {
+  unaryCallEnvelopes,
+  openExchange,
+  openCallEnvelope,
+} from "../../../../test/support/exchange-caller.ts";
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 import { until } from "../../../../test/support/until.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
@@ -19,9 +23,9 @@ test("each call of an exchange has its own login", async (t) => {
   const logins = ["ann:secret", "ann:wrong", undefined];
   const ends = logins.map((login, at) => {
     const rpc = "TopicService/ListTopics";
-    const [, ...rest] = asking(at + 1, rpc, Buffer.of());
+    const [, ...rest] = unaryCallEnvelopes(at + 1, rpc, Buffer.of());
     const metadata = login && `authorization:Basic ${btoa(login)}\n`;
-    exchange.send(opening(at + 1, rpc, metadata), ...rest);
+    exchange.send(openCallEnvelope(at + 1, rpc, metadata), ...rest);
     return exchange.next(at + 1, "STATUS");
   });
   const codes = (await Promise.all(ends)).map(({ number }) => status[number]);
@@ -40,10 +44,13 @@ test("calls are counted by their own rpcs, and end with their exchange", async (
   const exchange = openExchange(t, listener.address);
   const bytes = messageDefinition("SubscribeRequest").serialize({ topic: "t" });
   for (const call of [1, 2]) {
-    exchange.send(...asking(call, "EventService/Subscribe", bytes));
+    exchange.send(...unaryCallEnvelopes(call, "EventService/Subscribe", bytes));
     await exchange.next(call, "HEADERS");
   }
-  exchange.send({ call: 1, kind: "CANCEL" }, ...asking(3, "TopicService/ListTopics", Buffer.of()));
+  exchange.send(
+    { call: 1, kind: "CANCEL" },
+    ...unaryCallEnvelopes(3, "TopicService/ListTopics", Buffer.of()),
+  );
   await until(() => ended.length === 2);
   exchange.stream.cancel();
   await until(() => ended.length === 3);

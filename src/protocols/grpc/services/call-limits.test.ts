@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
-import { limitedEngine } from "../../../../test/support/limited-engine.ts";
+import { openLimitsTestEngine } from "../../../../test/support/limited-engine.ts";
 import { encodeBytesField } from "../../../base/protobuf.ts";
 import { admitRequest, CallLimits } from "./call-limits.ts";
 
 test("CallLimits counts each request once, and the connection until the call ends", async (t) => {
-  const { engine } = await limitedEngine();
+  const { engine } = await openLimitsTestEngine();
   t.after(() => engine.close());
   const { limits, users } = engine;
   const rpcs = ["Ack", "Publish", "Transact"];

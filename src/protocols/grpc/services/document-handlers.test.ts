@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { encoded } from "../../../../test/support/documents-fixture.ts";
-import { nextOf } from "../../../../test/support/grpc-caller.ts";
+import { encodeObject } from "../../../../test/support/documents-fixture.ts";
+import { nextStreamMessage } from "../../../../test/support/grpc-caller.ts";
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import type {
@@ -62,7 +62,7 @@ test("documents are read no faster than the client takes them", async (t) => {
   let taken = 0;
   const { promise: left, resolve: leave } = withResolvers();
   async function* endless(): AsyncGenerator<DocumentBatch, undefined> {
-    const document = encoded({ text: "x".repeat(1_000_000) });
+    const document = encodeObject({ text: "x".repeat(1_000_000) });
     try {
       for (;;) {
         taken++;
@@ -93,7 +93,10 @@ test("arguments that are not valid BSON are rejected", async (t) => {
   const values = [{ text: "own" }, { bytes: Buffer.from("xxxxx") }];
   for (const name of ["QueryDocuments", "AggregateDocuments"]) {
     const answers = caller.read("DataService", name, { arguments: values });
-    await assert.rejects(nextOf(answers), /INVALID_ARGUMENT: Document is not valid BSON/);
+    await assert.rejects(
+      nextStreamMessage(answers),
+      /INVALID_ARGUMENT: Document is not valid BSON/,
+    );
   }
   const call = caller.call("DataService", "Call", { operation: "bucket.count", arguments: values });
   await assert.rejects(call, /INVALID_ARGUMENT: Document is not valid BSON/);

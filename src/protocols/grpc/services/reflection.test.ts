@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { nextOf } from "../../../../test/support/grpc-caller.ts";
+import { nextStreamMessage } from "../../../../test/support/grpc-caller.ts";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { fileDescriptors } from "../messages/file-descriptors.ts";
@@ -20,7 +20,7 @@ test("reflection is served under both of its names", async (t) => {
     const path = method.path.replace(".v1.", `.${version}.`);
     const stream = caller.streamOf({ ...method, path });
     stream.write({ list_services: "*" });
-    const { list_services_response: list } = await nextOf(stream);
+    const { list_services_response: list } = await nextStreamMessage(stream);
     assert.deepEqual(
       (list as { service: { name: string }[] }).service.map(({ name }) => name),
       [

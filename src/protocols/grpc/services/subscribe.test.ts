@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { fakeDelivery } from "../../../../test/support/fake-encoded-events.ts";
-import { nextOf } from "../../../../test/support/grpc-caller.ts";
+import { nextStreamMessage } from "../../../../test/support/grpc-caller.ts";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
 import { must } from "../../../base/assert.ts";
@@ -23,12 +23,12 @@ test("Subscribe continues after the client half-closes, until it cancels", async
     group: "g",
   });
   await caller.roundTrip();
-  const first = nextOf(stream);
+  const first = nextStreamMessage(stream);
   assert.equal(held.subscriber.deliver(fakeDelivery("d1", ["a"])), true);
   const single = await first;
   assert.equal(single["delivery_id"], "d1");
   assert.equal(Reflect.get(Object(single["event"]), "message_id"), "a");
-  const second = nextOf(stream);
+  const second = nextStreamMessage(stream);
   held.subscriber.deliver(fakeDelivery("d2", ["a", "b"]));
   assert.equal(Reflect.get(Object((await second)["batch"]), "length"), 2);
   stream.cancel();

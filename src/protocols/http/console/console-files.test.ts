@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { Page } from "../../../../test/support/browser.ts";
+import { BrowserPage } from "../../../../test/support/browser.ts";
 import { FakeEvents } from "../../../../test/support/fake-events.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
 import { listenHttp } from "../http-server.ts";
@@ -34,7 +34,7 @@ async function serve(t: TestContext, mode: ConsoleMode = "on") {
   });
   t.after(() => Promise.all([listener.close(), rm(above, { recursive: true })]));
   const server = `http://127.0.0.1:${listener.port}`;
-  return { put, ask: (line: string, headers = {}) => new Page(server, headers).ask(line) };
+  return { put, ask: (line: string, headers = {}) => new BrowserPage(server, headers).ask(line) };
 }
 
 test("every page is served from index.html, which is revalidated and can be rebuilt", async (t) => {

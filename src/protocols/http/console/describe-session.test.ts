@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Page } from "../../../../test/support/browser.ts";
-import { wholeServer } from "../../../../test/support/whole-server.ts";
+import { BrowserPage } from "../../../../test/support/browser.ts";
+import { startInProcessServer } from "../../../../test/support/whole-server.ts";
 import { routes } from "../routes.ts";
 import type { ValueOf } from "../schema.ts";
 import type { Session } from "./describe-session.ts";
@@ -9,9 +9,9 @@ import type { Session } from "./describe-session.ts";
 type Described = ValueOf<typeof Session>;
 
 test("a session reports its user, namespaces and time-series privileges", async (t) => {
-  const { http } = await wholeServer(t);
-  const admin = new Page(http);
-  const brief = async (page: Page, query = "") => {
+  const { http } = await startInProcessServer(t);
+  const admin = new BrowserPage(http);
+  const brief = async (page: BrowserPage, query = "") => {
     const told = (await page.ask(`GET /session${query}`)).json<Described>();
     return [told.user, told.isProtected, told.namespace, String(told.namespaces), told.series];
   };
@@ -24,8 +24,8 @@ test("a session reports its user, namespaces and time-series privileges", async 
   await admin.query("GRANT WRITE ON db TO bob");
   await admin.command("CONFIG", "SET", "requirepass", "secret");
   assert.deepEqual(await brief(admin), [undefined, true, "global", "", "none"]);
-  const ann = new Page(http);
-  const bob = new Page(http);
+  const ann = new BrowserPage(http);
+  const bob = new BrowserPage(http);
   await ann.logIn("änn", "pw");
   assert.deepEqual(await brief(ann), ["änn", true, "team", "team,team.a", "none"]);
   assert.equal((await brief(ann, "?namespace=team.a"))[2], "team.a");
@@ -35,7 +35,7 @@ test("a session reports its user, namespaces and time-series privileges", async 
 });
 
 test("with --auth-enabled time series need a login, even if nothing else does", async (t) => {
-  const page = new Page((await wholeServer(t, { "auth-enabled": "true" })).http);
+  const page = new BrowserPage((await startInProcessServer(t, { "auth-enabled": "true" })).http);
   await page.query("CREATE USER root WITH PASSWORD 'pw' WITH ALL PRIVILEGES");
   assert.equal((await page.logIn("default", "")).json<Described>().series, "none");
   assert.equal((await page.query("SHOW USERS")).status, 401);
@@ -44,12 +44,12 @@ test("with --auth-enabled time series need a login, even if nothing else does", 
 });
 
 test("@observe can read everything except payloads and values, and cannot write", async (t) => {
-  const { http } = await wholeServer(t, { requirepass: "pw" });
-  const admin = new Page(http);
+  const { http } = await startInProcessServer(t, { requirepass: "pw" });
+  const admin = new BrowserPage(http);
   await admin.logIn("default", "pw");
   await admin.ask("POST /api/v1/topics/t/events", { id: "a", payload: "secret" });
   await admin.command("ACL", "SETUSER", "eye", "on", "nopass", "~*", "+@observe");
-  const eye = new Page(http);
+  const eye = new BrowserPage(http);
   const { may, commands } = (await eye.logIn("eye", "")).json<Described>();
   const looks = /^(?:list|get|search|preview|replay|watchTopic|runCommand)|Session$/;
   assert.deepEqual(

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { basic, Page } from "../../../../test/support/browser.ts";
+import { basicAuthHeaders, BrowserPage } from "../../../../test/support/browser.ts";
 import type { Headers } from "../../../../test/support/browser.ts";
-import { wholeServer } from "../../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../../test/support/whole-server.ts";
 
 const app = "https://app.example";
 const foreign = "https://other.example";
 
 test("without a password, the Host must be a name of the server", async (t) => {
-  const { http } = await wholeServer(t, { "http-hosts": "db.lan" });
+  const { http } = await startInProcessServer(t, { "http-hosts": "db.lan" });
   const ask = (host: string, path = "/api/v1/topics") => {
-    return new Page(http, { host }).ask(`GET ${path}`);
+    return new BrowserPage(http, { host }).ask(`GET ${path}`);
   };
   for (const host of ["localhost", "LOCALHOST:1", "127.0.0.1:80", "[::1]:8080", "db.lan:8080"]) {
     assert.equal((await ask(host)).status, 200, host);
@@ -20,47 +20,53 @@ test("without a password, the Host must be a name of the server", async (t) => {
     assert.equal(status, 403, path);
     assert.match(text, /localhost.other.example.*--http-hosts/);
   }
-  await new Page(http).command("CONFIG", "SET", "requirepass", "secret");
+  await new BrowserPage(http).command("CONFIG", "SET", "requirepass", "secret");
   assert.equal((await ask("other.example")).status, 401);
 });
 
 test("without a password, time series are closed to pages of other sites", async (t) => {
-  const { http } = await wholeServer(t, { "http-cors-origin": app });
-  const program = new Page(http, {});
+  const { http } = await startInProcessServer(t, { "http-cors-origin": app });
+  const program = new BrowserPage(http, {});
   await program.query("CREATE DATABASE db");
   const image = { "sec-fetch-site": "cross-site" };
   for (const headers of [{ origin: foreign }, { origin: "null" }, image]) {
-    const page = new Page(http, headers);
+    const page = new BrowserPage(http, headers);
     for (const line of ["GET /query?q=DROP+DATABASE+db", "POST /write?db=db", "DELETE /db/db"]) {
       const answer = await page.ask(line);
       assert.equal(answer.status, 403, line);
       assert.equal(answer.headers["access-control-allow-origin"], undefined);
     }
   }
-  const allowed = await new Page(http, { origin: app, ...image }).query("SHOW DATABASES");
+  const allowed = await new BrowserPage(http, { origin: app, ...image }).query("SHOW DATABASES");
   assert.match(allowed.text, /"db"/);
   assert.equal(allowed.headers["access-control-allow-origin"], app);
   await program.command("CONFIG", "SET", "requirepass", "secret");
-  const known = new Page(http, { origin: foreign, ...basic("default", "secret") });
+  const known = new BrowserPage(http, {
+    origin: foreign,
+    ...basicAuthHeaders("default", "secret"),
+  });
   const { status, headers } = await known.query("SHOW DATABASES");
   assert.deepEqual([status, headers["access-control-allow-origin"]], [200, foreign]);
 });
 
 test("a page of another site cannot write with a pipeline in a GET", async (t) => {
-  const { http } = await wholeServer(t);
+  const { http } = await startInProcessServer(t);
   const line = `GET /api/v1/buckets/a/aggregate?pipeline=${encodeURIComponent('[{"$out":"b"}]')}`;
-  assert.equal(await new Page(http, { "sec-fetch-site": "cross-site" }).status(line), 403);
-  assert.equal(await new Page(http, {}).status(line), 200);
+  assert.equal(await new BrowserPage(http, { "sec-fetch-site": "cross-site" }).status(line), 403);
+  assert.equal(await new BrowserPage(http, {}).status(line), 200);
 });
 
 test("a cookie is valid for the server's origin even if a proxy rewrites Host", async (t) => {
-  const { http } = await wholeServer(t, { requirepass: "secret", "http-cors-origin": app });
+  const { http } = await startInProcessServer(t, {
+    requirepass: "secret",
+    "http-cors-origin": app,
+  });
   const origin = "http://ops.example";
-  const page = new Page(http, { "cronos-console": "1", origin });
+  const page = new BrowserPage(http, { "cronos-console": "1", origin });
   assert.equal((await page.logIn("default", "secret")).status, 200);
   const cases: readonly (readonly [Headers, method: string, status: number])[] = [
     [{ "cronos-console": "1", origin }, "POST", 200],
-    [{ "cronos-console": "1", ...basic("of", "the proxy") }, "GET", 200],
+    [{ "cronos-console": "1", ...basicAuthHeaders("of", "the proxy") }, "GET", 200],
     [{ origin }, "POST", 200],
     [{ "sec-fetch-site": "same-origin", origin }, "POST", 200],
     [{ referer: `${origin}/console/` }, "GET", 200],
@@ -82,14 +88,14 @@ test("a cookie is valid for the server's origin even if a proxy rewrites Host", 
 });
 
 test("--console read-only blocks writes from web pages but not from other clients", async (t) => {
-  const { http } = await wholeServer(t, { console: "read-only" });
-  const program = new Page(http, {});
+  const { http } = await startInProcessServer(t, { console: "read-only" });
+  const program = new BrowserPage(http, {});
   await program.query("CREATE DATABASE db");
   assert.equal((await program.command("SET", "a", 1)).status, 200);
   await program.ask("POST /api/v1/buckets/a/documents", {});
-  const withCookie = new Page(http, {});
+  const withCookie = new BrowserPage(http, {});
   await withCookie.logIn("default", "");
-  for (const page of [new Page(http), new Page(http, { origin: http }), withCookie]) {
+  for (const page of [new BrowserPage(http), new BrowserPage(http, { origin: http }), withCookie]) {
     const refused = [
       await page.ask("POST /api/v1/topics/t/events", { id: "a", payload: "" }),
       await page.ask("GET /api/v1/topics/t/subscribe?group=g"),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { httpDocuments } from "../../../../test/support/http-documents.ts";
+import { serveHttpDocuments } from "../../../../test/support/http-documents.ts";
 
 /** Reads a response until its text contains `end`. */
 async function readUntil(answer: Response, end: string): Promise<string> {
@@ -17,7 +17,7 @@ async function readUntil(answer: Response, end: string): Promise<string> {
 }
 
 test("changes are sent as Server-Sent Events and resume after Last-Event-ID", async () => {
-  const { ask, fetchPath, close } = await httpDocuments();
+  const { ask, fetchPath, close } = await serveHttpDocuments();
   const path = "buckets/b/documents";
   const watching = await fetchPath("buckets/b/watch");
   assert.equal(watching.headers.get("content-type"), "text/event-stream");
@@ -37,7 +37,7 @@ test("changes are sent as Server-Sent Events and resume after Last-Event-ID", as
 });
 
 test("changes are sent as NDJSON until the bucket is dropped or the server closes", async () => {
-  const { ask, fetchPath, close } = await httpDocuments();
+  const { ask, fetchPath, close } = await serveHttpDocuments();
   await ask("buckets/b/documents", { body: { _id: 1 } });
   const watching = await fetchPath("buckets/b/watch?format=ndjson");
   await ask("buckets/b", { method: "DELETE" });

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { httpDocuments } from "../../../../test/support/http-documents.ts";
-import { encoded } from "../../../../test/support/documents-fixture.ts";
+import { serveHttpDocuments } from "../../../../test/support/http-documents.ts";
+import { encodeObject } from "../../../../test/support/documents-fixture.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
 import { streamDocuments } from "./document-stream.ts";
@@ -21,7 +21,7 @@ class SomeDocuments implements DocumentCursor {
 
   next(): readonly Buffer[] {
     if (this.read >= this.#failsAt) throw new CronosError("TIMEOUT", "It took too long");
-    return [encoded({ _id: this.read++, text: "x".repeat(10_000) })];
+    return [encodeObject({ _id: this.read++, text: "x".repeat(10_000) })];
   }
 
   close(): void {
@@ -30,7 +30,7 @@ class SomeDocuments implements DocumentCursor {
 }
 
 test("documents are read only as fast as the client reads, until it disconnects", async () => {
-  const { documents, close } = await httpDocuments();
+  const { documents, close } = await serveHttpDocuments();
   const cursor = new SomeDocuments();
   const form = { isNdjson: false, style: {} };
   const { body } = await streamDocuments(documents.open(), cursor, form);
@@ -45,7 +45,7 @@ test("documents are read only as fast as the client reads, until it disconnects"
 });
 
 test("a failure in mid-stream becomes the last NDJSON line, or aborts a JSON response", async () => {
-  const { documents, close } = await httpDocuments();
+  const { documents, close } = await serveHttpDocuments();
   const answer = async (isNdjson: boolean): Promise<string> => {
     const cursor = new SomeDocuments(2);
     const { body } = await streamDocuments(documents.open(), cursor, { isNdjson, style: {} });
@@ -62,7 +62,7 @@ test("a failure in mid-stream becomes the last NDJSON line, or aborts a JSON res
 });
 
 test("streaming to a fast client does not block the event loop", async () => {
-  const { documents, close } = await httpDocuments();
+  const { documents, close } = await serveHttpDocuments();
   const cursor = new SomeDocuments(50_000);
   const { body } = await streamDocuments(documents.open(), cursor, { isNdjson: true, style: {} });
   assert.ok(body instanceof Readable);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { httpDocuments } from "../../../../test/support/http-documents.ts";
+import { serveHttpDocuments } from "../../../../test/support/http-documents.ts";
 
 interface Page {
   readonly documents: readonly { readonly _id: number }[];
@@ -8,7 +8,7 @@ interface Page {
 }
 
 test("all pages of a query come from one snapshot", async () => {
-  const { ask, fetchPath, close } = await httpDocuments();
+  const { ask, fetchPath, close } = await serveHttpDocuments();
   const path = "buckets/b/documents";
   const rows = Array.from({ length: 25 }, (_, at) => ({ _id: at }));
   await ask(path, { body: rows });
@@ -36,7 +36,7 @@ test("all pages of a query come from one snapshot", async () => {
 });
 
 test("a full last page has no next token, and large documents get separate pages", async () => {
-  const { ask, fetchPath, close } = await httpDocuments();
+  const { ask, fetchPath, close } = await serveHttpDocuments();
   const path = "buckets/b/documents";
   const rows = Array.from({ length: 4 }, (_, at) => ({ _id: at, text: "x".repeat(3_000_000) }));
   for (const row of rows) await ask(path, { body: row });

@@ -1,11 +1,11 @@
 /** Tests the document routes over a real connection. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { httpDocuments } from "../../../../test/support/http-documents.ts";
+import { serveHttpDocuments } from "../../../../test/support/http-documents.ts";
 import { assertDistinct } from "../../../../test/support/test-layout.ts";
 
 test("documents are inserted, read, changed and deleted by their ids", async () => {
-  const { ask, close } = await httpDocuments();
+  const { ask, close } = await serveHttpDocuments();
   const path = "buckets/b/documents";
   const body = '{"_id": 1, "n": 2.0, "10": "x", "a": [1]}';
   assert.equal(await ask(path, { body }), '201 {"id":1}');
@@ -35,7 +35,7 @@ test("documents are inserted, read, changed and deleted by their ids", async () 
 });
 
 test("a string _id is found even if it looks like another type", async () => {
-  const { ask, close } = await httpDocuments();
+  const { ask, close } = await serveHttpDocuments();
   const path = "buckets/b/documents";
   const hex = "65f0a1b2c3d4e5f601234567";
   assert.equal(await ask(path, { body: { _id: hex } }), `201 {"id":"${hex}"}`);
@@ -60,7 +60,7 @@ test("a string _id is found even if it looks like another type", async () => {
 });
 
 test("errors say what is wrong, and have MongoDB's code", async () => {
-  const { ask, close } = await httpDocuments();
+  const { ask, close } = await serveHttpDocuments();
   const path = "buckets/b/documents";
   await ask(path, { body: { _id: 1 } });
   assert.match(
@@ -94,7 +94,7 @@ test("errors say what is wrong, and have MongoDB's code", async () => {
 });
 
 test("a query can be given in the URL or in the body", async () => {
-  const { ask, close } = await httpDocuments();
+  const { ask, close } = await serveHttpDocuments();
   const rows = Array.from({ length: 5 }, (_, at) => ({ _id: at, city: at % 2 === 0 ? "A" : "B" }));
   const inserted = '{"ids":[0,1,2,3,4],"inserted":5,"failed":0,"errors":[]}';
   assert.equal(await ask("buckets/b/documents", { body: rows }), `201 ${inserted}`);
@@ -128,7 +128,7 @@ test("a query can be given in the URL or in the body", async () => {
 });
 
 test("buckets and indexes are created, listed and dropped", async () => {
-  const { ask, close } = await httpDocuments();
+  const { ask, close } = await serveHttpDocuments();
   const validator = { n: { $type: "int" } };
   const put = (body: object) => ask("buckets/b", { method: "PUT", body });
   assert.match(await put({ validator }), /^200 \{"name":"b","validator":\{"n":\{"\$type":"int"/);

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import { httpDocuments } from "../../../../test/support/http-documents.ts";
+import { serveHttpDocuments } from "../../../../test/support/http-documents.ts";
 import { insertLines } from "./insert-documents.ts";
 
 test("lines are inserted independently, and invalid lines are reported", async () => {
-  const { ask, close } = await httpDocuments();
+  const { ask, close } = await serveHttpDocuments();
   const path = "buckets/b/documents";
   const headers = { "content-type": "application/x-ndjson" };
   const body = '\ufeff{"_id":1}\r\n\r\n{"_id":1}\n{"_id":\n5\n{"_id":2}';
@@ -23,7 +23,7 @@ test("lines are inserted independently, and invalid lines are reported", async (
 });
 
 test("insertLines() reads no further than it has inserted", async () => {
-  const { documents, close } = await httpDocuments();
+  const { documents, close } = await serveHttpDocuments();
   const place = documents.open();
   const count = 30_000;
   let made = 0;
@@ -48,7 +48,7 @@ test("insertLines() reads no further than it has inserted", async () => {
 });
 
 test("a line that is too long is rejected, and the client receives the error", async () => {
-  const { ask, close } = await httpDocuments();
+  const { ask, close } = await serveHttpDocuments();
   const headers = { "content-type": "application/x-ndjson" };
   const body = `{"_id":1}\n{"text":"${"x".repeat(33 * 1024 * 1024)}"}\n`;
   assert.match(await ask("buckets/b/documents", { body, headers }), /^413 .*A line is larger/);

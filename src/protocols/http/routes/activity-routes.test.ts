@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { basic, Page } from "../../../../test/support/browser.ts";
+import { basicAuthHeaders, BrowserPage } from "../../../../test/support/browser.ts";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
@@ -28,7 +28,7 @@ test("running queries have user and client, and are shown as by SHOW QUERIES", a
   const asker = seriesAccess.askerOf(ann, "10.0.0.7:5");
   await queries.run({ ...asked, statements: parseQuery(text), asker }).next();
   const seenBy = async (user: string) => {
-    const page = new Page(`http://127.0.0.1:${listener.port}`, basic(user, "pw"));
+    const page = new BrowserPage(`http://127.0.0.1:${listener.port}`, basicAuthHeaders(user, "pw"));
     return (await page.ask("GET /api/v1/queries")).json<{ queries: Shown[] }>().queries;
   };
   for (const user of ["ann", "default"]) {

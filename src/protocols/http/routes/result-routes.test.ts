@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { httpJobs } from "../../../../test/support/http-jobs.ts";
+import { serveHttpJobs } from "../../../../test/support/http-jobs.ts";
 import { until } from "../../../../test/support/until.ts";
 import { EventsService } from "../../../engine/events/events-service.ts";
 
@@ -10,7 +10,7 @@ const longPoll = `${result}?waitMs=600000`;
 
 /** A server whose event "a" is in progress. */
 async function running(t: TestContext) {
-  const server = await httpJobs(t);
+  const server = await serveHttpJobs(t);
   const { events } = server.engine;
   await events.publish({ topic: "t", id: "a", payload: "x" });
   const deliveries = events.subscribe({ topic: "t", group: "workers" })[Symbol.asyncIterator]();
@@ -91,7 +91,7 @@ test("both publish routes take the options of a debounce", async (t) => {
 });
 
 test("a batch has counts, and children in pages", async (t) => {
-  const { ask, engine, user } = await httpJobs(t);
+  const { ask, engine, user } = await serveHttpJobs(t);
   const event = (id: string) => ({ topic: "t", id, payload: "x" });
   const batch = { id: "b/1", children: [event("a"), event("b")], join: event("j") };
   await engine.transact((tx) => tx.events.startBatch(batch));

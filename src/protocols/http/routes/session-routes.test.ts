@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { finished } from "node:stream/promises";
-import { basic, Page } from "../../../../test/support/browser.ts";
-import { wholeServer } from "../../../../test/support/whole-server.ts";
+import { basicAuthHeaders, BrowserPage } from "../../../../test/support/browser.ts";
+import { startInProcessServer } from "../../../../test/support/whole-server.ts";
 
 const protection = { requirepass: "secret" };
 
 test("a login is valid for all paths until logout", async (t) => {
-  const { http } = await wholeServer(t, protection);
-  const page = new Page(http);
+  const { http } = await startInProcessServer(t, protection);
+  const page = new BrowserPage(http);
   const statuses = async (): Promise<readonly number[]> => {
     const answers = [
       await page.ask("GET /api/v1/topics"),
@@ -34,21 +34,23 @@ test("a login is valid for all paths until logout", async (t) => {
 });
 
 test("a wrong password is rejected and logged; GET /session is never rejected", async (t) => {
-  const { http, logged } = await wholeServer(t, protection);
-  const { status, headers } = await new Page(http).logIn("default", "wrong");
+  const { http, logged } = await startInProcessServer(t, protection);
+  const { status, headers } = await new BrowserPage(http).logIn("default", "wrong");
   assert.deepEqual([status, headers["set-cookie"]], [401, undefined]);
   assert.match(String(logged), /Login from 127.* refused: wrong password for user "default"/);
   for (const [password, user] of [
     ["wrong", undefined],
     ["secret", "default"],
   ]) {
-    const answer = await new Page(http, basic("default", password ?? "")).ask("GET /session");
+    const answer = await new BrowserPage(http, basicAuthHeaders("default", password ?? "")).ask(
+      "GET /session",
+    );
     assert.deepEqual([answer.status, answer.json()["user"]], [200, user]);
   }
 });
 
 test("a user may change its own password, which ends its sessions", async (t) => {
-  const page = new Page((await wholeServer(t, protection)).http);
+  const page = new BrowserPage((await startInProcessServer(t, protection)).http);
   await page.logIn("default", "secret");
   assert.equal((await page.command("CONFIG", "SET", "requirepass", "nëw")).status, 200);
   assert.equal(await page.status("GET /api/v1/topics"), 401);
@@ -57,15 +59,15 @@ test("a user may change its own password, which ends its sessions", async (t) =>
 });
 
 test("the cookie is Secure behind HTTPS, and leaves those of other servers alone", async (t) => {
-  const one = await wholeServer(t, protection);
-  const two = await wholeServer(t, protection);
-  const first = new Page(one.http, { "x-forwarded-proto": "https, http" });
+  const one = await startInProcessServer(t, protection);
+  const two = await startInProcessServer(t, protection);
+  const first = new BrowserPage(one.http, { "x-forwarded-proto": "https, http" });
   assert.match(String((await first.logIn("default", "secret")).headers["set-cookie"]), /; Secure$/);
   const second = first.beside({}, two.http);
   assert.equal((await second.logIn("default", "secret")).headers["set-cookie"]?.length, 1);
   assert.notEqual(first.cookie?.split("=")[0], second.cookie?.split("=")[0]);
   for (const { http } of [one, two]) {
-    const both = new Page(http, {}, `a=b; ${first.cookie}; ${second.cookie}`);
+    const both = new BrowserPage(http, {}, `a=b; ${first.cookie}; ${second.cookie}`);
     assert.equal(await both.status("GET /api/v1/topics"), 200);
   }
 });

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Page } from "../../../../test/support/browser.ts";
-import { wholeServer } from "../../../../test/support/whole-server.ts";
+import { BrowserPage } from "../../../../test/support/browser.ts";
+import { startInProcessServer } from "../../../../test/support/whole-server.ts";
 
 test("/tasks and its former name /jobs reach the same tasks", async (t) => {
-  const page = new Page((await wholeServer(t)).http);
+  const page = new BrowserPage((await startInProcessServer(t)).http);
   const ask = async <Body = object>(line: string, body?: object): Promise<Body> => {
     return (await page.ask(line.replace(" ", " /api/v1/"), body)).json<Body>();
   };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { httpJobs } from "../../../../test/support/http-jobs.ts";
+import { serveHttpJobs } from "../../../../test/support/http-jobs.ts";
 import { untilEqual } from "../../../../test/support/until.ts";
 import { PermanentError } from "../../../base/permanent-error.ts";
 import { defineWorkflow } from "../../../jobs/workflows/define-workflow.ts";
@@ -10,7 +10,7 @@ const runs = "workflows/trial/runs";
 
 /** A run of "trial" waits for a signal, and then fails once. */
 async function trialServer(t: TestContext) {
-  const server = await httpJobs(t);
+  const server = await serveHttpJobs(t);
   let attempts = 0;
   const trial = defineWorkflow("trial", async (flow, input: string) => {
     const plan = await flow.waitFor<string>("paid", { timeoutMs: 3_600_000 });
@@ -68,7 +68,7 @@ test("cancelling a run needs the permissions for its children, too", async (t) =
 });
 
 test("runs belong to their namespace", async (t) => {
-  const { ask } = await httpJobs(t);
+  const { ask } = await serveHttpJobs(t);
   await ask("POST command", { command: ["NAMESPACE", "CREATE", "team"] });
   assert.equal((await ask(`POST ${runs}?namespace=team`, { id: "a" }))[0], 201);
   assert.equal((await ask(`GET ${runs}/a?namespace=team`))[0], 200);

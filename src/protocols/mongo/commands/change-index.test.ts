@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf, encoded, plain } from "../../../../test/support/documents-fixture.ts";
-import { mongoCommander, mongoFixture } from "../../../../test/support/mongo-fixture.ts";
+import { documentOf, encodeObject, toPlain } from "../../../../test/support/documents-fixture.ts";
+import { mongoCommandRunner, mongoFixture } from "../../../../test/support/mongo-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
 
 test("collMod makes an index unique after prepareUnique, or lists duplicates", async (t) => {
-  const ask = await mongoCommander(t);
+  const ask = await mongoCommandRunner(t);
   const change = (options: object, more: object = {}) => {
     return ask({ collMod: "c", index: { name: "a", ...options }, ...more });
   };
@@ -49,13 +49,13 @@ test("an index whose build has failed is not listed, and validate says why", asy
   const session = fixture.engine.openSession();
   await documents.insert(session.context, {
     bucket: "b",
-    documents: [{ a: 1 }, { a: 1 }].map(encoded),
+    documents: [{ a: 1 }, { a: 1 }].map(encodeObject),
   });
   documents.beginIndexes(session.context, "b", [{ key: documentOf({ a: 1 }), isUnique: true }]);
   await session.settled();
   await until(() => documents.listIndexes(session.context, "b")[0]?.state === "failed");
   const listed = await socket.ask({ listIndexes: "b", $db: "global" });
-  const { firstBatch } = plain(listed?.["cursor"]) as { firstBatch: { name: string }[] };
+  const { firstBatch } = toPlain(listed?.["cursor"]) as { firstBatch: { name: string }[] };
   assert.deepEqual(
     firstBatch.map(({ name }) => name),
     ["_id_"],

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mongoCommander } from "../../../../test/support/mongo-fixture.ts";
+import { mongoCommandRunner } from "../../../../test/support/mongo-fixture.ts";
 
 interface Explained {
   readonly totalDocsExamined: number;
@@ -8,7 +8,7 @@ interface Explained {
 }
 
 test("explain of count and of countDocuments() has COUNT_SCAN and no documents", async (t) => {
-  const ask = await mongoCommander(t);
+  const ask = await mongoCommandRunner(t);
   await ask({ insert: "c", documents: [{ a: 1 }, { a: 2 }, { a: 3 }] });
   await ask({ createIndexes: "c", indexes: [{ key: { a: 1 }, name: "a" }] });
   const query = { a: { $gt: 1 } };

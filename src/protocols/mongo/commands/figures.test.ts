@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentsDatabase, numbered } from "../../../../test/support/documents-database.ts";
+import {
+  documentsDatabase,
+  numberedDocuments,
+} from "../../../../test/support/documents-database.ts";
 import { mongoFixture } from "../../../../test/support/mongo-fixture.ts";
 import { TickingClock } from "../../../../test/support/ticking-clock.ts";
 
@@ -13,7 +16,7 @@ test("validate ends at its maxTimeMS", async (t) => {
     await fixture.close();
     await engine.close();
   });
-  await insert(...numbered(2_000));
+  await insert(...numberedDocuments(2_000));
   await session.settled();
   const validate = (maxTimeMS: number) => socket.ask({ validate: "b", maxTimeMS, $db: "global" });
   assert.equal((await validate(1))?.["codeName"], "MaxTimeMSExpired");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bson, plain } from "../../../../test/support/documents-fixture.ts";
+import { bson, toPlain } from "../../../../test/support/documents-fixture.ts";
 import { mongoFixture, opMsg } from "../../../../test/support/mongo-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
 
@@ -20,7 +20,7 @@ test("currentOp filters operations, and a read ends when its client disconnects"
   const names = async (filter: Record<string, unknown>): Promise<readonly string[]> => {
     const command = bson({ currentOp: 1, ...filter, $db: "admin" }) as Map<string, never>;
     const answer = await operator.ask(Object.fromEntries(command));
-    const all = plain(answer?.["inprog"]) as { command: object }[];
+    const all = toPlain(answer?.["inprog"]) as { command: object }[];
     return all.map((each) => Object.keys(each.command)[0] ?? "").sort();
   };
   await idle.ask({ ping: 1 });

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mongoCommander } from "../../../../test/support/mongo-fixture.ts";
+import { mongoCommandRunner } from "../../../../test/support/mongo-fixture.ts";
 
 test("install-script commands succeed if the requested state already holds", async (t) => {
-  const ask = await mongoCommander(t);
+  const ask = await mongoCommandRunner(t);
   const cases: readonly (readonly [command: object, code?: number])[] = [
     [{ replSetInitiate: 1 }],
     [{ replSetInitiate: { _id: "rs0", members: [{ _id: 0, host: "db:27017" }] } }],
@@ -21,7 +21,7 @@ test("install-script commands succeed if the requested state already holds", asy
 });
 
 test("settings that cannot be changed are reported as they are", async (t) => {
-  const ask = await mongoCommander(t);
+  const ask = await mongoCommandRunner(t);
   assert.match(String((await ask({ profile: 2 }))["note"]), /no profiler/);
   assert.equal((await ask({ profile: -1 }))["was"], 0);
   const set = await ask({ setDefaultRWConcern: 1, defaultWriteConcern: { w: 1 }, $db: "admin" });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mongoCommander } from "../../../../test/support/mongo-fixture.ts";
+import { mongoCommandRunner } from "../../../../test/support/mongo-fixture.ts";
 
 const rename = { renameCollection: "test.c", to: "test.d", $db: "admin" };
 const ends = [
@@ -13,7 +13,7 @@ const ends = [
 for (const [commands, text] of ends) {
   const names = commands.map((command) => Object.keys(command)[0]).join(" and ");
   test(`cursors of a collection and of its views end with ${names}`, async (t) => {
-    const ask = await mongoCommander(t);
+    const ask = await mongoCommandRunner(t);
     await ask({ insert: "c", documents: [{}, {}, {}] });
     await ask({ create: "v", viewOn: "c", pipeline: [] });
     const open = async (collection: string, command: object) => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { mongoCommander } from "../../../../test/support/mongo-fixture.ts";
+import { mongoCommandRunner } from "../../../../test/support/mongo-fixture.ts";
 
 type Plain = Readonly<Record<string, unknown>>;
 
@@ -12,7 +12,7 @@ interface Cursor {
 
 /** Runs some commands, and returns the events of a change stream on their database. */
 async function eventsOf(t: TestContext, commands: readonly Plain[], showExpandedEvents = true) {
-  const ask = await mongoCommander(t);
+  const ask = await mongoCommandRunner(t);
   const pipeline = [{ $changeStream: { showExpandedEvents } }];
   const { id } = (await ask({ aggregate: 1, pipeline, cursor: {} }))["cursor"] as Cursor;
   for (const command of commands) assert.equal((await ask(command))["errmsg"], undefined);

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mongoCommander } from "../../../../test/support/mongo-fixture.ts";
+import { mongoCommandRunner } from "../../../../test/support/mongo-fixture.ts";
 
 test("commands are checked against the version of the API that they name", async (t) => {
-  const ask = await mongoCommander(t);
+  const ask = await mongoCommandRunner(t);
   const strict = { apiVersion: "1", apiStrict: true };
   const aggregate = (stage: object) => {
     return { aggregate: "c", pipeline: [stage], cursor: {}, ...strict };

@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
-import { BucketShards, cursorIdOf, numbered } from "../../../../test/support/spread-buckets.ts";
-import type { Plain } from "../../../../test/support/spread-buckets.ts";
+import {
+  BucketShards,
+  cursorIdOf,
+  keyedDocuments,
+} from "../../../../test/support/spread-buckets.ts";
+import type { PlainDocument } from "../../../../test/support/spread-buckets.ts";
 import { Timestamp } from "../../../bson/types.ts";
 import { BucketCatalog } from "../../../models/documents/catalog.ts";
 import { isBlockedByMove } from "../../../models/documents/placement.ts";
@@ -37,7 +41,7 @@ test("Snapshots: each snapshot is identified by a unique time", async () => {
 
 test("a snapshot that is lost in the move of a bucket is SnapshotTooOld", async (t) => {
   const db = await BucketShards.start(t, { balancer: "off", delayMsMax: 3 });
-  for (const insert of ["a", "b"]) await db.run({ insert, documents: numbered(900) });
+  for (const insert of ["a", "b"]) await db.run({ insert, documents: keyedDocuments(900) });
   const moved = db.beginMove("b", 1);
   const catalog = new BucketCatalog(() => {});
   const { shard } = db.all.engine(0).shardParts;
@@ -45,7 +49,7 @@ test("a snapshot that is lost in the move of a bucket is SnapshotTooOld", async 
     await db.all.time.advance(1);
   const opened = await db.run({ find: "a", readConcern: { level: "snapshot" } });
   await db.all.until(moved);
-  const { atClusterTime } = opened["cursor"] as Plain;
+  const { atClusterTime } = opened["cursor"] as PlainDocument;
   const read = { find: "b", readConcern: { level: "snapshot", atClusterTime } };
   for (const command of [read, { getMore: cursorIdOf(opened), collection: "a" }, read]) {
     assert.equal((await db.ask(command))["codeName"], "SnapshotTooOld");

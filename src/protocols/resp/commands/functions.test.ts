@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { followingServer } from "../../../../test/support/following-server.ts";
+import { startLeaderAndFollower } from "../../../../test/support/following-server.ts";
 import { LocalRespClient } from "../../../../test/support/local-resp-client.ts";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
@@ -93,7 +93,7 @@ test("all shards run the newest library, in a pipeline and after restarts", asyn
 });
 
 test("a follower passes FUNCTION LOAD on to the leader", async (t) => {
-  const client = await (await followingServer(t)).connect();
+  const client = await (await startLeaderAndFollower(t)).connect();
   await client.check("READONLY", "+OK\r\n");
   await client.check(["FUNCTION", "LOAD", library("return 7")], "$3\r\nlib\r\n");
   await client.check("FCALL f 0", ":7\r\n");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { followingServer } from "../../../../test/support/following-server.ts";
+import { startLeaderAndFollower } from "../../../../test/support/following-server.ts";
 import { LocalRespClient } from "../../../../test/support/local-resp-client.ts";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 import { engineSettings } from "../../../engine/common/settings.ts";
@@ -107,7 +107,7 @@ test("MONITOR and client tracking see the commands of a script", async (t) => {
 });
 
 test("after READONLY a follower runs EVAL_RO itself, and passes EVAL on", async (t) => {
-  const { led, old, connect } = await followingServer(t);
+  const { led, old, connect } = await startLeaderAndFollower(t);
   await Promise.all([led.keys.set("a", "new"), old.keys.set("a", "old")]);
   const client = await connect();
   const source = "return redis.call('get', 'a')";

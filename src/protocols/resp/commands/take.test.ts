@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { quiet } from "../../../../test/support/engine-fixture.ts";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import type { RespConnection } from "../../../../test/support/resp-connection.ts";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 import { until } from "../../../../test/support/until.ts";
@@ -131,7 +131,7 @@ test("events whose reply was never sent are redelivered at once, as the same att
     client.ask("GET big");
     await until(() => counts.commands > before);
     // The reply is written at the end of the event loop tick.
-    await quiet();
+    await waitForIdle();
   }
   client.ask("EVENT.TAKE t GROUP g BLOCK 0");
   await waiting(1);
@@ -199,7 +199,7 @@ for (const [command, rest, state] of [
     log.hold();
     client.ask(...ids.map((id) => `${command} ${id}${rest}`));
     await until(() => log.waiting > 0);
-    await quiet();
+    await waitForIdle();
     assert.equal(client.received, "");
     log.release();
     await client.expect(":1\r\n".repeat(100));

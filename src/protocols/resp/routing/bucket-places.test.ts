@@ -1,13 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, numbered } from "../../../../test/support/spread-buckets.ts";
+import { BucketShards, keyedDocuments } from "../../../../test/support/spread-buckets.ts";
 
 const add = 'BUCKET.UPDATE b {"_id":0} {"$inc":{"n":1}}';
 
 test("the commands of a pipeline share the syncs of their bucket's shard", async (t) => {
   const db = await BucketShards.divided(t, 1);
   await db.move("b", 1);
-  const commands = numbered(20).flatMap(() => ["BUCKET.INSERT b DOCS {}", add, "BUCKET.COUNT b"]);
+  const commands = keyedDocuments(20).flatMap(() => [
+    "BUCKET.INSERT b DOCS {}",
+    add,
+    "BUCKET.COUNT b",
+  ]);
   for (const process of [0, 1, 2]) {
     const records = await db.recordsOf(() => db.all.connect(process).pipeline(...commands));
     assert.deepEqual(records, [0, 1, 0]);

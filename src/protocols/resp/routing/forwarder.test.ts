@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
-import { closed } from "../../../../test/support/pipe-client.ts";
+import { closedReply } from "../../../../test/support/pipe-client.ts";
 import { processEndedMessage } from "./forwarder.ts";
 
 test("a pipeline does not wait for a slow shard, but its replies do", async (t) => {
@@ -26,7 +26,7 @@ test("a lost read fails, a lost write closes the connection, and later commands 
   const lost = Promise.all([reader.call(`GET ${b}`), writer.call(`INCR ${b}`)]);
   await all.settle();
   all.kill(1);
-  assert.deepEqual(await lost, [`-${processEndedMessage}`, closed]);
+  assert.deepEqual(await lost, [`-${processEndedMessage}`, closedReply]);
   const next = reader.call(`INCR ${b}`);
   await all.restart(1);
   assert.equal(await next, "1");

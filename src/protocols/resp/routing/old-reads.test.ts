@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { CopiedNode } from "../../../../test/support/copied-node.ts";
+import { ReplicaNode } from "../../../../test/support/copied-node.ts";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 import { CronosError } from "../../../base/errors.ts";
 
@@ -11,7 +11,7 @@ async function behind(t: TestContext) {
   const keys = all.keys();
   const writer = all.connect(0);
   await writer.pipeline(...keys.map((key) => `SET ${key} old`), "ZSET k old");
-  const node = await CopiedNode.start(t, all, 1);
+  const node = await ReplicaNode.start(t, all, 1);
   await writer.pipeline(...keys.map((key) => `SET ${key} new`), "ZSET k new");
   const client = await node.connect(1, { routing: all.lives[1]?.routing });
   return { all, keys, node, client, gets: keys.map((key) => `GET ${key}`) };

@@ -2,7 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PipeClient } from "../../../../test/support/pipe-client.ts";
-import { randomRedisCommand, RandomWords } from "../../../../test/support/random-redis-commands.ts";
+import {
+  randomRedisCommand,
+  RandomArguments,
+} from "../../../../test/support/random-redis-commands.ts";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
 import {
   randomCollectionCommand,
@@ -11,7 +14,7 @@ import {
 import { randomMapCommand } from "../../../../test/support/random-map-commands.ts";
 import { createMaps, mapNamespaces } from "../../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
-import { replayable, rounds, seeds } from "../../../../test/support/torture.ts";
+import { reportSeedOnFailure, rounds, seeds } from "../../../../test/support/torture.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { commandTable } from "../commands.ts";
 import { listenResp } from "../listen.ts";
@@ -44,14 +47,14 @@ async function ofOneShard({ time: clock }: SimulatedShards): Promise<PipeClient>
   return client;
 }
 
-function eventCommand(words: RandomWords): readonly string[] {
+function eventCommand(words: RandomArguments): readonly string[] {
   const event = [words.of(["t", "u"]), words.of(["a", "b", "c"])];
   const publish = ["EVENT.PUBLISH", ...event, "AT", "4102444800000", "x"];
   return words.of([publish, publish, ["EVENT.CANCEL", ...event]]);
 }
 
 /** Generates a MULTI that changes the namespace tree between its other commands. */
-function changingTree(words: RandomWords, round: number, draw: () => readonly string[]) {
+function changingTree(words: RandomArguments, round: number, draw: () => readonly string[]) {
   const path = (): string => `r${round}` + words.of(["a", "b", "a.x", "b.x", "a..x"]);
   const queue = Array.from({ length: 16 }, () => {
     const changes = [
@@ -73,13 +76,13 @@ function changingTree(words: RandomWords, round: number, draw: () => readonly st
   return [...before, ["DISCARD"], ["MULTI"], ...queue, ["EXEC"], ...reads, use, ...reads];
 }
 
-function plainCommand(words: RandomWords): readonly string[] {
+function plainCommand(words: RandomArguments): readonly string[] {
   const kinds = [randomMapCommand, randomRedisCommand, randomRedisCommand, randomCollectionCommand];
   const command = words.of(kinds)(words);
   return unsteady.test(command[0] ?? "") ? plainCommand(words) : command;
 }
 
-function randomCommand(words: RandomWords): readonly string[] {
+function randomCommand(words: RandomArguments): readonly string[] {
   if (words.below(30) === 0) return eventCommand(words);
   if (words.below(20) > 0) return plainCommand(words);
   return randomScript(words, () => words.of([plainCommand, randomCollectionCommand])(words));
@@ -92,8 +95,8 @@ for (const seed of seeds(1, 20)) {
     await createMaps(all);
     for (const name of mapNamespaces) await one.call(`NAMESPACE CREATE ${name}`);
     const clients = [0, 1, 2].map((shard) => all.connect(shard));
-    const words = new RandomWords(new SeededRandom(seed));
-    await replayable(seed, async () => {
+    const words = new RandomArguments(new SeededRandom(seed));
+    await reportSeedOnFailure(seed, async () => {
       for (let round = 0; round < rounds(120, 1_000); round++) {
         const draw = () => randomCommand(words);
         const drawn = [...Array.from({ length: 70 }, draw), ...changingTree(words, round, draw)];
