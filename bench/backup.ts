@@ -77,7 +77,7 @@ async function backupAndRestore(directory: string, scale: number) {
   const restoring = await timed(undefined, () => command("restore", file, restored));
   await serving(restored, async (server) => {
     const link = await respLink(server);
-    assert.equal(await link.ask(["DBSIZE"]).finally(() => link.close()), count + large + 1);
+    assert.equal(await link.request(["DBSIZE"]).finally(() => link.close()), count + large + 1);
   });
   const megabytes = statSync(file).size / 1e6;
   return { megabytes, p99Ms, backup: rate(megabytes, time), restore: rate(megabytes, restoring) };
@@ -122,7 +122,7 @@ async function p99While(server: ServerProcess, work: Promise<unknown>): Promise<
   const times: number[] = [];
   do {
     const start = performance.now();
-    await link.ask(times.length % 2 === 0 ? ["SET", "other", times.length] : ["GET", "other"]);
+    await link.request(times.length % 2 === 0 ? ["SET", "other", times.length] : ["GET", "other"]);
     times.push(performance.now() - start);
     await sleep(PAUSE_MS);
   } while (!state.isDone);

@@ -108,7 +108,7 @@ class Bench {
   }
 
   async write(batch: WriteBatch): Promise<void> {
-    await this.storage.room();
+    await this.storage.backpressure();
     await this.#shard.execute((tx) => this.storage.write(tx, batch));
     this.rssMax = Math.max(this.rssMax, process.memoryUsage.rss());
   }

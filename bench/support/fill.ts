@@ -53,7 +53,7 @@ export async function setKeys(
   const random = new SeededRandom(bytes);
   for (const batch of batches(count)) {
     const keys = batch.map((n) => `key:${bytes}:${Math.imul(n, 2_654_435_761) >>> 0}`);
-    await link.ask(["MSET", ...keys.flatMap((key) => [key, randomText(random, bytes)])]);
+    await link.request(["MSET", ...keys.flatMap((key) => [key, randomText(random, bytes)])]);
   }
   link.close();
 }

@@ -93,7 +93,7 @@ export class ElementCursor implements RawValue {
   }
 
   /** Returns a reference to the current value that stays valid after next(). */
-  keep(): RawValue {
+  toRawValue(): RawValue {
     const { bytes, type, at, end } = this;
     return { bytes, type, at, end };
   }

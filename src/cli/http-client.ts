@@ -50,7 +50,7 @@ interface ClientOptions {
 export class HttpClient {
   readonly url: URL;
   /** The server's address without credentials, for use in messages. */
-  shown: string;
+  displayAddress: string;
   login: Login | undefined;
   readonly #pool: http.AgentOptions | undefined;
   #agent: http.Agent | undefined;
@@ -58,12 +58,15 @@ export class HttpClient {
   /** Throws INVALID_ARGUMENT if `address` is not a valid HTTP address. */
   constructor(address: string, { login, pool }: ClientOptions = {}) {
     this.url = parseServerUrl(address);
-    this.shown = urlWithoutCredentials(address).replace(/\?.*/, "");
+    this.displayAddress = urlWithoutCredentials(address).replace(/\?.*/, "");
     this.login = login;
     this.#pool = pool;
     if (/^https?:$/.test(this.url.protocol)) return;
     const expected = "that of the HTTP interface, as http://host:8080";
-    throw new CronosError("INVALID_ARGUMENT", `Invalid URL ${this.shown}: expected ${expected}`);
+    throw new CronosError(
+      "INVALID_ARGUMENT",
+      `Invalid URL ${this.displayAddress}: expected ${expected}`,
+    );
   }
 
   /**
@@ -77,7 +80,7 @@ export class HttpClient {
     const { statusCode: status = 0, headers } = message;
     const moves = request.method === "GET" ? [301, 302, 303, 307, 308] : [307, 308];
     if (redirects === 0 || headers.location === undefined || !moves.includes(status)) {
-      return new HttpClientResponse(message, { shown: this.shown, signal, silenceMs });
+      return new HttpClientResponse(message, { shown: this.displayAddress, signal, silenceMs });
     }
     message.destroy();
     const { origin, pathname, search } = new URL(headers.location, this.url);
@@ -118,7 +121,7 @@ export class HttpClient {
       }
       const doubt = isConnected && method !== "GET" ? "; the command may have been run" : "";
       throw new ConnectionError(
-        `No answer from ${this.shown}: ${describeConnectionError(error)}${doubt}`,
+        `No answer from ${this.displayAddress}: ${describeConnectionError(error)}${doubt}`,
         error,
       );
     } finally {

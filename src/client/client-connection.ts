@@ -148,7 +148,7 @@ function locatorOver(channel: ServerChannel, metadata: Metadata) {
     const outcome = await callOnce(channelOf(client), { method, request, metadata, signal });
     if ("answer" in outcome) return decodeData(outcome.answer) as ShardLocations | undefined;
     // Report the failure, because no other call may be using the main connection.
-    channel.answered(client, outcome.failure.code);
+    channel.recordStatus(client, outcome.failure.code);
     throw errorFromStatus(toServiceError(outcome.failure));
   };
 }

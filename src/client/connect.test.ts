@@ -39,7 +39,7 @@ test("close({ timeoutMs }) abandons an unresponsive server, and warns", async (t
   await database.events.publish({ topic: "t", id: "a", at: 1, payload: "x" });
   const worker = await new Promise<{ done: Promise<void> }>((resolve) => {
     const started = db.events.work({ topic: "t" }, () => {
-      relay.vanish();
+      relay.blackhole();
       resolve(started);
     });
   });

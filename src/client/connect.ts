@@ -129,12 +129,12 @@ class Consumers {
   }
 
   /** Returns subscribe() and work() for the namespace of `calls`. */
-  over(calls: RemoteCalls): RemoteConsumers {
+  forNamespace(calls: RemoteCalls): RemoteConsumers {
     const clock = this.#clock;
     const subscribe = (options: SubscribeOptions, handlers: number): RemoteSubscription => {
       const ended = (each: RemoteSubscription): void => void this.#subscriptions.delete(each);
       const connection = this.#connection;
-      const acks = this.#acks.of(calls, options.topic);
+      const acks = this.#acks.forTopic(calls, options.topic);
       const parts = { calls, acks, clock, handlers, ended, warn, connection };
       const subscription = new RemoteSubscription(options, parts);
       this.#subscriptions.add(subscription);
@@ -156,8 +156,8 @@ class Consumers {
   }
 
   /** Notifies the subscriptions that a transaction has settled these deliveries. */
-  answered(deliveryIds: readonly string[]): void {
-    for (const subscription of this.#subscriptions) subscription.answered(deliveryIds);
+  markSettled(deliveryIds: readonly string[]): void {
+    for (const subscription of this.#subscriptions) subscription.markSettled(deliveryIds);
   }
 
   /** Closes all workers and subscriptions. Returns false if the server did not respond in time. */
@@ -174,7 +174,7 @@ class Consumers {
 }
 
 function transactOver(calls: RemoteCalls, consumers: Consumers, clock: Clock): AsyncTransact {
-  const onAnswered = (deliveryIds: readonly string[]): void => consumers.answered(deliveryIds);
+  const onAnswered = (deliveryIds: readonly string[]): void => consumers.markSettled(deliveryIds);
   return asyncTransact(() => {
     let stream: RemoteTransactionStream | undefined;
     const connected = async (): Promise<RemoteTransactionStream> => {
@@ -197,13 +197,13 @@ export async function connect(
 ): Promise<RemoteDatabase> {
   checkShape(connectOptions, options, "connect() options");
   const calls = RemoteCalls.to(address, options);
-  const timeoutMsDefault = calls.hasSeveral
+  const timeoutMsDefault = calls.hasSeveralAddresses
     ? clusterConnectTimeoutMsDefault
     : connectTimeoutMsDefault;
   const { timeoutMs = timeoutMsDefault, clock = new RealClock(), tls = false } = options;
   const consumers = new Consumers(calls, clock);
   const eventsOver = (scoped: RemoteCalls): EventsApi => {
-    return remoteEvents(scoped, consumers.over(scoped), clock);
+    return remoteEvents(scoped, consumers.forNamespace(scoped), clock);
   };
   const watches: OpenWatches = new Set();
   const bucketsOver = (name: string) => {

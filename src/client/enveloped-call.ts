@@ -123,7 +123,7 @@ export class EnvelopedCall implements ChannelCall {
 
   /** Handles an envelope from the server. Unknown kinds, from a later release, are ignored. */
   receive({ kind, bytes, number, metadata }: Envelope): void {
-    if (kind === envelopeKinds.refused) return this.startAgain();
+    if (kind === envelopeKinds.refused) return this.restart();
     this.#canRestart = false;
     this.#firstMessage = undefined;
     if (kind === envelopeKinds.message) this.#flow.receive(bytes);
@@ -145,7 +145,7 @@ export class EnvelopedCall implements ChannelCall {
   /**
    * Restarts a call that the server has not started as an ordinary call, or fails it if it cannot.
    */
-  startAgain(): void {
+  restart(): void {
     const started = this.#started;
     const plain = this.#canRestart ? this.#plainCall() : undefined;
     if (started === undefined || plain === undefined) {

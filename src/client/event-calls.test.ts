@@ -71,7 +71,7 @@ for (const [name, call] of Object.entries({ ...calls, ...furtherCalls })) {
     const database = await connect(listener.address);
     t.after(() => database.close());
     await fake.publish(hello);
-    const { asked } = fake;
+    const { lastOptions: asked } = fake;
     const overTheNetwork = await call(database.events);
     const askedOverTheNetwork = { ...asked };
     await fake.publish(hello);

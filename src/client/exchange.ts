@@ -143,7 +143,7 @@ export class Exchange implements ParentExchange {
     const isUnsupported = received.code === status.UNIMPLEMENTED;
     if (isUnsupported) this.#options.onUnsupported();
     for (const call of this.#calls.values()) {
-      if (isUnsupported || received.code === status.OK) call.startAgain();
+      if (isUnsupported || received.code === status.OK) call.restart();
       else call.end(received);
     }
   }

@@ -44,7 +44,7 @@ export class OwnerConnections {
     return [...this.#clients.values()].some((client) => channelOf(client).isInUse);
   }
 
-  to(token: string): Client | undefined {
+  get(token: string): Client | undefined {
     return this.#clients.get(token);
   }
 

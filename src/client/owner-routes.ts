@@ -154,7 +154,7 @@ export class OwnerRoutes {
       owners: new Map(wanted.map((each, at) => [nameOf(each), ownerAt(at)])),
       layouts: new Map(wanted.map((each, at) => [nameOf(each), layouts[at]])),
       clients: processes.map((each) => {
-        return each && (each.token === homeToken ? home : connections.to(each.token));
+        return each && (each.token === homeToken ? home : connections.get(each.token));
       }),
     });
   }

@@ -21,7 +21,7 @@ export class RedisConnectionPool<Client extends RedisClient> {
   readonly #client: Client;
   readonly #clock: Clock;
   readonly #idle: RedisConnection<Client>[] = [];
-  readonly places = new TransactionSlots(REDIS_TRANSACTIONS_MAX);
+  readonly slots = new TransactionSlots(REDIS_TRANSACTIONS_MAX);
   /**
    * The number of failovers so far. Modulo the number of addresses, it selects the current address.
    */
@@ -42,7 +42,7 @@ export class RedisConnectionPool<Client extends RedisClient> {
     run: (lane: ConnectionProvider<Client>) => Promise<Result>,
     addresses: readonly RedisAddress[] = [],
   ): Promise<Result> {
-    return this.places.use(async () => {
+    return this.slots.use(async () => {
       let connection: RedisConnection<Client> | undefined;
       const connected = async (): Promise<RedisConnection<Client>> => {
         if (connection?.isLost === true) {

@@ -44,7 +44,7 @@ export function transact<Client extends RedisClient, Result>(
   run: (tx: Client) => Promise<Result>,
   options: RedisTransactOptions = {},
 ): Promise<Result> {
-  return connectionsOf.get(client)?.places.refuseNested() ?? transactOn(client, run, options);
+  return connectionsOf.get(client)?.slots.refuseNested() ?? transactOn(client, run, options);
 }
 
 async function transactOn<Client extends RedisClient, Result>(
@@ -58,7 +58,7 @@ async function transactOn<Client extends RedisClient, Result>(
   const call = (tx: Client): Promise<Result> => {
     // Register `tx` with the same pool, so that a nested transact(tx, …) is detected and rejected.
     connectionsOf.set(tx, connections as unknown as RedisConnectionPool<RedisClient>);
-    return connections.places.call(() => run(tx));
+    return connections.slots.call(() => run(tx));
   };
   return connections.use((lane) => runTransaction(lane, call, options), addresses);
 }

@@ -51,7 +51,7 @@ export class AckStreams {
   }
 
   /** Returns the sender for the acknowledgements of a topic in the namespace of `calls`. */
-  of(calls: RemoteCalls, topic: string): Pick<RemoteAcks, "send"> {
+  forTopic(calls: RemoteCalls, topic: string): Pick<RemoteAcks, "send"> {
     return { send: (id, message) => this.#to(calls.ownerOf(topic)).send(id, message) };
   }
 
@@ -124,7 +124,7 @@ export class RemoteAcks {
       // Fail over for new requests. Requests in flight still get their responses on the old stream.
       if (isNotLeaderError(error) && this.#stream === stream) {
         this.#stream = undefined;
-        this.#calls.leave(stream);
+        this.#calls.failOver(stream);
         stream.end();
       }
       oldest.reject(error);

@@ -180,7 +180,7 @@ test("writes that close() abandons have an unknown outcome, including merged pub
   const db = await connect(relay.address);
   t.mock.method(process, "emitWarning", () => {});
   await db.keys.set("n", "1");
-  relay.vanish();
+  relay.blackhole();
   const unknown = { code: "CLOSED", message: /^Outcome of /, details: { outcome: "unknown" } };
   const writes = [
     ...["a", "b", "c"].map((id) => db.events.publish({ ...event, id })),

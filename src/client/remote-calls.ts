@@ -84,7 +84,7 @@ export class RemoteCalls {
   }
 
   /** Whether the client was given more than one server address. */
-  get hasSeveral(): boolean {
+  get hasSeveralAddresses(): boolean {
     return this.#connection.channel.addresses.length > 1;
   }
 
@@ -187,7 +187,7 @@ export class RemoteCalls {
       const outcome = await (target === undefined
         ? callOnce(channelOf(client), asked)
         : this.#callCounted(client, owner ? direct(name, asked) : asked));
-      channel.answered(client, "answer" in outcome ? status.OK : outcome.failure.code);
+      channel.recordStatus(client, "answer" in outcome ? status.OK : outcome.failure.code);
       if ("answer" in outcome) return outcome.answer as Answer;
       const { wasSent } = outcome;
       // Copy the status before changing it, because all calls of an exchange share the object.
@@ -209,7 +209,7 @@ export class RemoteCalls {
         target = undefined;
         if (isSafe || isUnknown) continue;
       }
-      if (isSafe && (await retries.again(error, wasSent ? undefined : calledAt))) continue;
+      if (isSafe && (await retries.waitForRetry(error, wasSent ? undefined : calledAt))) continue;
       throw mayHaveRun || (isLost && !isSafe) ? unknownOutcome(name, failure) : error;
     }
   }
@@ -259,7 +259,7 @@ export class RemoteCalls {
   }
 
   /** Starts a bidirectional streaming call. */
-  converse(service: ServiceName, name: string): ClientDuplexStream<object, object> {
+  bidiStream(service: ServiceName, name: string): ClientDuplexStream<object, object> {
     const method = findRpcMethod(service, name);
     return this.#openStream((client) => {
       return client.makeBidiStreamRequest(
@@ -286,7 +286,7 @@ export class RemoteCalls {
    * Yields the responses of a server-streaming call. If the connection is lost before the first
    * response, the request is retried where that is safe. Leaving the loop cancels the call.
    */
-  async *answers(
+  async *responses(
     { service, name }: Rpc,
     request: object,
     { signal, isRepeatable = false }: CallOptions = {},
@@ -309,11 +309,11 @@ export class RemoteCalls {
         signal?.throwIfAborted();
         if (!isServiceError(failure)) throw failure;
         const error = errorFromStatus(failure);
-        const wasSent = this.hasReached(stream);
+        const wasSent = this.wasSent(stream);
         const isSafe = isRepeatable || !wasSent;
         if (!isSafe && error.code === "UNAVAILABLE") throw unknownOutcome(name, failure);
         if (!isSafe || hasAnswered) throw error;
-        if (!(await retries.again(error, wasSent ? undefined : calledAt))) throw error;
+        if (!(await retries.waitForRetry(error, wasSent ? undefined : calledAt))) throw error;
       } finally {
         signal?.removeEventListener("abort", cancel);
         cancel();
@@ -322,7 +322,7 @@ export class RemoteCalls {
   }
 
   /** Returns whether the stream has reached a server, which may then have started the request. */
-  hasReached(stream: { getPeer(): string }): boolean {
+  wasSent(stream: { getPeer(): string }): boolean {
     const client = clients.get(stream);
     return client === undefined || hasPeer(stream, client);
   }
@@ -331,11 +331,11 @@ export class RemoteCalls {
    * Fails over to another server, after this stream's server has reported that it is not the
    * leader.
    */
-  leave(stream: object): void {
+  failOver(stream: object): void {
     const client = clients.get(stream);
     if (client === undefined) return;
     this.#connection.routes?.failed(client);
-    this.#connection.channel.leave(client);
+    this.#connection.channel.failOver(client);
   }
 
   /** Closes the connections and aborts blocking waits. Other calls in progress continue. */
@@ -368,10 +368,10 @@ export class RemoteCalls {
     stream.once("error", (failure: unknown) => {
       if (isServiceError(failure)) addServerAddress(failure, address);
     });
-    stream.once("metadata", () => channel.answered(client, status.OK));
+    stream.once("metadata", () => channel.recordStatus(client, status.OK));
     stream.once("status", ({ code }: StatusObject) => {
       if (owner !== undefined && code === status.UNAVAILABLE) routes?.failed(owner);
-      channel.answered(client, code);
+      channel.recordStatus(client, code);
     });
     return stream;
   }

@@ -48,7 +48,7 @@ export class RemoteDocuments implements DocumentSource {
     const request = requestOf(this.#namespace, bucket, args);
     const rpc = { service: "DataService", name } as const;
     const isRepeatable = !isWritingCall({ operation, args });
-    for await (const part of this.#calls.answers(rpc, request, { isRepeatable })) {
+    for await (const part of this.#calls.responses(rpc, request, { isRepeatable })) {
       const { documents } = part as DocumentsPartMessage;
       yield { documents: documents.map(bufferOf), isLast: false };
     }
@@ -68,7 +68,7 @@ export class RemoteDocuments implements DocumentSource {
       },
       decode: (part) => {
         const message = part as DocumentsPartMessage;
-        retries.answered();
+        retries.reset();
         token = message.token;
         return { token, changes: message.documents.map(bufferOf) };
       },

@@ -99,9 +99,9 @@ test("hold() extends the event for as long as it is held", async () => {
   assert.equal(sent.length, 4);
 });
 
-test("isStillOurs() asks the server only if the event was buffered for long", async () => {
+test("holdsLease() asks the server only if the event was buffered for long", async () => {
   const quick = newEvent([unknown]);
-  assert.equal(await quick.event.isStillOurs(), true);
+  assert.equal(await quick.event.holdsLease(), true);
   assert.equal(quick.sent.length, 0);
   for (const [answer, expected] of [
     [undefined, true],
@@ -110,7 +110,7 @@ test("isStillOurs() asks the server only if the event was buffered for long", as
   ] as const) {
     const { event, clock } = newEvent([answer]);
     await clock.advance(8000);
-    assert.equal(await event.isStillOurs(), expected);
+    assert.equal(await event.holdsLease(), expected);
   }
 });
 

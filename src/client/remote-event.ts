@@ -68,7 +68,7 @@ export class RemoteEvent implements TakenEvent {
    * Whether the server has revoked the delivery. The handler's result is still sent, because the
    * work may be done.
    */
-  isTakenAway = false;
+  isRevoked = false;
   #controller: AbortController | undefined;
   #aborted: Error | undefined;
 
@@ -113,8 +113,8 @@ export class RemoteEvent implements TakenEvent {
     this.#controller?.abort(reason);
   }
 
-  takeAway(reason: Error): void {
-    this.isTakenAway = true;
+  revoke(reason: Error): void {
+    this.isRevoked = true;
     this.abort(reason);
   }
 
@@ -123,12 +123,12 @@ export class RemoteEvent implements TakenEvent {
    * buffered for long, since it may then have gone to another consumer while the revocation is
    * still unread.
    */
-  async isStillOurs(): Promise<boolean> {
+  async holdsLease(): Promise<boolean> {
     const waitedMs = this.#parts.clock.monotonic() - this.#receivedAt;
     if (waitedMs < Math.min(FRESH_MS, this.ackTimeoutMs / 4)) return true;
     try {
       await this.extend();
-      return !this.isTakenAway;
+      return !this.isRevoked;
     } catch {
       // Dropping the event is safe even if the server is unreachable: on reconnecting, the server
       // requeues all events that the client does not report as held.
@@ -177,7 +177,7 @@ export class RemoteEvent implements TakenEvent {
     let timer: Timer;
     const beat = (): void => {
       timer = this.#parts.clock.after(this.ackTimeoutMs / 3, () => {
-        this.keep();
+        this.reportInProgress();
         beat();
       });
     };
@@ -191,14 +191,14 @@ export class RemoteEvent implements TakenEvent {
   }
 
   /** Reports to the server that a handler is working on the event, by extending the lease. */
-  keep(): void {
+  reportInProgress(): void {
     this.extend().catch((error: unknown) => {
       if (isCronosError(error, "NOT_FOUND")) this.#parts.onLost();
     });
   }
 
   /** Records that a transaction has settled the delivery. */
-  answeredElsewhere(): void {
+  markSettled(): void {
     this.#isAnswered = true;
     this.#parts.onAnswered();
     this.#parts.onSettled();

@@ -76,12 +76,12 @@ test("remoteEvents().replay yields events, can be left early, and propagates err
   const offsets: number[] = [];
   for await (const event of events.replay({ topic: "t", speed: 2 })) offsets.push(event.offset);
   assert.deepEqual(offsets, [...Array(500).keys()]);
-  assert.deepEqual(fake.asked["replay"], { topic: "t", speed: 2 });
+  assert.deepEqual(fake.lastOptions["replay"], { topic: "t", speed: 2 });
   for await (const event of events.replay({ topic: "t", partition: 0 })) {
     assert.equal(event.id, "0");
     break;
   }
-  assert.deepEqual(fake.asked["replay"], { topic: "t", partition: 0 });
+  assert.deepEqual(fake.lastOptions["replay"], { topic: "t", partition: 0 });
   fake.replay = () => {
     throw new CronosError("CORRUPTION", "Read block 7: wrong checksum");
   };

@@ -32,10 +32,12 @@ for (let lostAfter = 0; lostAfter <= places.length; lostAfter++) {
   for (const count of [undefined, 2, 4, 5]) {
     test(`ReplayPosition resumes after ${lostAfter} events of ${count ?? "all"}`, () => {
       const position = new ReplayPosition({ topic: "t", ...(count && { count }) });
-      const first = streamOf(position.rest()).slice(0, lostAfter);
-      const passed = first.filter((event) => position.pass(event));
+      const first = streamOf(position.remainingOptions()).slice(0, lostAfter);
+      const passed = first.filter((event) => position.advance(event));
       if (!position.isAtEnd) {
-        passed.push(...streamOf(position.rest()).filter((event) => position.pass(event)));
+        passed.push(
+          ...streamOf(position.remainingOptions()).filter((event) => position.advance(event)),
+        );
       }
       assert.deepEqual(passed, places.slice(0, count).map(eventAt));
     });

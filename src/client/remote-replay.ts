@@ -19,17 +19,17 @@ export async function* replayRemote(
   const position = new ReplayPosition(options);
   const retries = calls.retries();
   while (!position.isAtEnd) {
-    const stream = calls.read("EventService", "Replay", requestOf(position.rest()));
+    const stream = calls.read("EventService", "Replay", requestOf(position.remainingOptions()));
     try {
       for await (const message of stream) {
-        retries.answered();
+        retries.reset();
         const event = eventFromMessage((message as ReplayEventMessage).event);
-        if (position.pass(event)) yield event;
+        if (position.advance(event)) yield event;
       }
       return;
     } catch (failure) {
       const error = convertGrpcError(failure);
-      if (!isCronosError(error) || !(await retries.again(error))) throw error;
+      if (!isCronosError(error) || !(await retries.waitForRetry(error))) throw error;
     } finally {
       stream.cancel();
     }
@@ -70,7 +70,7 @@ export class ReplayPosition {
   }
 
   /** Returns the options for a stream that covers all remaining events. */
-  rest(): ReplayOptions {
+  remainingOptions(): ReplayOptions {
     if (this.#last === undefined) return this.#options;
     this.#isRepeating = true;
     const { count } = this.#options;
@@ -81,7 +81,7 @@ export class ReplayPosition {
   /**
    * Advances past the event. Returns false if the event is a repeat or exceeds the requested count.
    */
-  pass(event: StoredEvent): boolean {
+  advance(event: StoredEvent): boolean {
     const last = this.#last;
     if (this.isAtEnd || (this.#isRepeating && last !== undefined && !comesAfter(event, last))) {
       return false;

@@ -48,7 +48,7 @@ async function* runQuery(
   const rpc = { service: "DataService", name: "QuerySeries" } as const;
   const options = { signal, isRepeatable: !isWritingQuery(request.text, request.params) };
   try {
-    for await (const part of calls.answers(rpc, queryMessage(request), options)) {
+    for await (const part of calls.responses(rpc, queryMessage(request), options)) {
       yield queryEventFromMessage(part as QuerySeriesPartMessage);
     }
   } catch (error) {
@@ -89,7 +89,7 @@ async function openStream(
   const open = () => {
     const call = callStream(calls, { ...request, token });
     call.opened.then(
-      () => retries.answered(),
+      () => retries.reset(),
       () => undefined,
     );
     return call;

@@ -117,7 +117,7 @@ export class RemoteSubscription implements EventSource {
   async close(): Promise<void> {
     if (this.#end === undefined) {
       // Before the stream ends, the server must learn which events handlers are still working on.
-      for (const event of this.#inProgress.values()) event.keep();
+      for (const event of this.#inProgress.values()) event.reportInProgress();
       if (!this.#isPrivate) this.#left = this.#leave();
       this.#finish({});
     }
@@ -158,9 +158,9 @@ export class RemoteSubscription implements EventSource {
       const isOvertaking = this.#fetched.isNextOvertaking;
       const event = this.#fetched.shift();
       if (event !== undefined) {
-        if (event.isTakenAway) continue;
+        if (event.isRevoked) continue;
         this.#checking++;
-        const isOurs = await event.isStillOurs();
+        const isOurs = await event.holdsLease();
         this.#checking--;
         if (!isOurs) continue;
         // The subscription was closed meanwhile, which returned the event to the server.
@@ -168,7 +168,7 @@ export class RemoteSubscription implements EventSource {
         this.#inProgress.set(event.deliveryId, event);
         this.#resumeId = event.resumeId;
         // The server assumes that handlers take events in the order in which it sent them.
-        if (isOvertaking) event.keep();
+        if (isOvertaking) event.reportInProgress();
         this.#taken();
         return event;
       }
@@ -180,8 +180,8 @@ export class RemoteSubscription implements EventSource {
   }
 
   /** Marks deliveries that a transaction has settled. Ids of other subscriptions are ignored. */
-  answered(deliveryIds: readonly string[]): void {
-    for (const deliveryId of deliveryIds) this.#inProgress.get(deliveryId)?.answeredElsewhere();
+  markSettled(deliveryIds: readonly string[]): void {
+    for (const deliveryId of deliveryIds) this.#inProgress.get(deliveryId)?.markSettled();
   }
 
   #taken(): void {
@@ -283,7 +283,7 @@ export class RemoteSubscription implements EventSource {
       this.#retries = 0;
       // Leases may have expired while disconnected. Extending them detects that and notifies the
       // handlers.
-      for (const event of this.#inProgress.values()) event.keep();
+      for (const event of this.#inProgress.values()) event.reportInProgress();
     });
     stream.on("data", (message: Buffer) => {
       if (this.#stream !== stream || this.#end !== undefined) return;
@@ -330,14 +330,14 @@ export class RemoteSubscription implements EventSource {
 
   #revoked(deliveryId: string, reason: string): void {
     const takenAway = new CronosError("CLOSED", `Delivery was revoked: ${reason}`);
-    this.#inProgress.get(deliveryId)?.takeAway(takenAway);
+    this.#inProgress.get(deliveryId)?.revoke(takenAway);
     if (this.#inProgress.delete(deliveryId)) {
       this.#revokedInProgress.add(deliveryId);
       this.#sendRequest({});
     }
     for (const event of this.#fetched) {
       if (event.deliveryId !== deliveryId) continue;
-      event.takeAway(takenAway);
+      event.revoke(takenAway);
       // The server may assume that a handler has the event, and keeps its slot until it is settled.
       if (reason === cancelledReason) event.nack().catch(() => {});
     }

@@ -53,7 +53,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
     this.#clock = clock;
     this.#calls = calls;
     this.#onAnswered = onAnswered;
-    this.#stream = calls.converse("DataService", "Transact");
+    this.#stream = calls.bidiStream("DataService", "Transact");
     this.#stream.on("data", (answer: DataValueMessage) => this.#waiting.shift()?.resolve(answer));
     this.#stream.on("error", (failure: ServiceError) => this.#end(errorFromStatus(failure)));
     this.#stream.on("end", () => {
@@ -120,7 +120,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
   /** Abandons a server that is no longer the leader. The open transaction will not be committed. */
   #leave(error: CronosError): void {
     this.#end(error);
-    this.#calls.leave(this.#stream);
+    this.#calls.failOver(this.#stream);
     this.close();
   }
 

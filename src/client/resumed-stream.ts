@@ -41,7 +41,11 @@ export function resumableStream<Item>(resumption: Resumption<Item>, first?: Stre
       } catch (failure) {
         if (hasEnded) return end();
         const error = convertGrpcError(failure);
-        if (canResume?.() === false || !isCronosError(error) || !(await retries.again(error))) {
+        if (
+          canResume?.() === false ||
+          !isCronosError(error) ||
+          !(await retries.waitForRetry(error))
+        ) {
           onEnd?.();
           throw error;
         }

@@ -32,13 +32,15 @@ for (const [service, name, expected] of calls) {
 
 test("CallRetries counts the time that the first attempt waited for a connection", async () => {
   const clock = new SimulatedClock();
-  const channel = { moved: async () => {} } as ServerChannel;
+  const channel = { waitForFailover: async () => {} } as ServerChannel;
   const retries = new CallRetries({ channel, clock, retryMs: 30_000 });
   const calledAt = clock.monotonic();
   const answers: boolean[] = [];
   for (let count = 0; count < 3; count++) {
     await clock.advance(10_000);
-    answers.push(await retries.again(new CronosError("UNAVAILABLE", "No connection"), calledAt));
+    answers.push(
+      await retries.waitForRetry(new CronosError("UNAVAILABLE", "No connection"), calledAt),
+    );
   }
   assert.deepEqual(answers, [true, true, false]);
 });

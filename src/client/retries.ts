@@ -73,20 +73,20 @@ export class CallRetries {
    * the monotonic time since which the call has waited for a connection; that wait counts against
    * `retryMs`.
    */
-  async again(error: CronosError, unsentSince?: number): Promise<boolean> {
+  async waitForRetry(error: CronosError, unsentSince?: number): Promise<boolean> {
     const { channel, clock, retryMs } = this.#options;
     const now = clock.monotonic();
     this.#failedAt ??= unsentSince ?? now;
     const isInTime = now - this.#failedAt < retryMs;
     if (!isInTime || !isServerLost(error)) return false;
     const alive = clock.keepAlive();
-    await channel.moved();
+    await channel.waitForFailover();
     alive.cancel();
     return true;
   }
 
   /** Records that the server has responded, so that a later failure starts a new retry period. */
-  answered(): void {
+  reset(): void {
     this.#failedAt = undefined;
   }
 }

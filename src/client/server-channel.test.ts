@@ -27,7 +27,7 @@ test("ServerChannel tries each address immediately, then backs off", async () =>
   // All waiting callers resume at the same time, however many there are.
   while (clock.monotonic() < start + 60_000) {
     const { client } = channel;
-    for (let caller = 0; caller < 10; caller++) channel.answered(client, status.UNAVAILABLE);
+    for (let caller = 0; caller < 10; caller++) channel.recordStatus(client, status.UNAVAILABLE);
     await clock.advance(10);
   }
   assert.deepEqual(
@@ -43,13 +43,13 @@ test("ServerChannel tries each address immediately, then backs off", async () =>
 test("ServerChannel stays with a working server despite earlier failures", async () => {
   const { channel, clock, opened, closed } = channelTo(["a:1", "b:1"], connectivityState.READY);
   const first = channel.client;
-  channel.answered(first, status.UNAVAILABLE);
+  channel.recordStatus(first, status.UNAVAILABLE);
   await clock.advance(1);
   assert.deepEqual([channel.address, closed], ["b:1", ["a:1"]]);
-  channel.answered(channel.client, status.OK);
+  channel.recordStatus(channel.client, status.OK);
   // Neither a late failure of the first server nor an invalid request causes a failover.
-  channel.answered(first, status.UNAVAILABLE);
-  channel.answered(channel.client, status.INVALID_ARGUMENT);
+  channel.recordStatus(first, status.UNAVAILABLE);
+  channel.recordStatus(channel.client, status.INVALID_ARGUMENT);
   await clock.advance(10_000);
   assert.deepEqual([channel.address, opened.length], ["b:1", 2]);
   channel.close();
@@ -69,7 +69,7 @@ for (const state of ["READY", "IDLE", "TRANSIENT_FAILURE"] as const) {
   test(`ServerChannel keeps its client when there is one address: ${state}`, async () => {
     const { channel, clock, opened } = channelTo(["a:1"], connectivityState[state]);
     const { client } = channel;
-    channel.answered(client, status.UNAVAILABLE);
+    channel.recordStatus(client, status.UNAVAILABLE);
     await clock.advance(60_000);
     assert.equal(channel.client, client);
     assert.equal(opened.length, 1);
@@ -80,7 +80,7 @@ test("ServerChannel gives up each handshake with its only server after 10 s", as
   const { channel, clock, closed } = channelTo(["a:1"], connectivityState.CONNECTING);
   for (let round = 0; round < 8; round++) {
     // A call of the previous connection fails late: that must not cut the handshake short.
-    channel.answered(channel.client, status.UNAVAILABLE);
+    channel.recordStatus(channel.client, status.UNAVAILABLE);
     await clock.advance(9_900);
     assert.equal(closed.length, round);
     await clock.advance(1_200);

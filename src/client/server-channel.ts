@@ -87,20 +87,20 @@ export class ServerChannel {
   /**
    * Records a call's status. UNAVAILABLE triggers a failover, and a response resets the backoff.
    */
-  answered(client: Client, code: status): void {
+  recordStatus(client: Client, code: status): void {
     if (client !== this.#client || code === status.CANCELLED) return;
-    if (code === status.UNAVAILABLE) this.leave(client);
+    if (code === status.UNAVAILABLE) this.failOver(client);
     else this.#failures = 0;
   }
 
   /** Fails over to the next address, unless `client` has already been replaced. */
-  leave(client: Client): void {
+  failOver(client: Client): void {
     if (client !== this.#client || this.#isClosed) return;
     this.#moving ??= this.#move().finally(() => (this.#moving = undefined));
   }
 
   /** Resolves when the failover in progress, if any, has finished. */
-  async moved(): Promise<void> {
+  async waitForFailover(): Promise<void> {
     await this.#moving;
   }
 
@@ -113,7 +113,7 @@ export class ServerChannel {
       const until = isOnly ? deadline : Math.min(deadline, clock.now() + this.#connectMs);
       const failure = isOnly ? await waitForReady(client, until) : await tryConnect(client, until);
       if (failure === undefined || clock.now() >= deadline || this.#isClosed) return failure;
-      this.leave(client);
+      this.failOver(client);
       await this.#moving;
     }
   }
@@ -157,7 +157,7 @@ export class ServerChannel {
       if (this.#connecting === client) this.#connecting = undefined;
       if (client !== this.#client || stateOf(client) !== connectivityState.CONNECTING) return;
       this.#isOverdue = true;
-      this.leave(client);
+      this.failOver(client);
     });
   }
 }

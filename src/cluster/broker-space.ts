@@ -103,11 +103,11 @@ export class NatsBrokerSpace implements BrokerSpace {
   }
 
   reportFull(logsBytes: number): void {
-    this.#everyShard.tell(Buffer.from(String(logsBytes)));
+    this.#everyShard.broadcast(Buffer.from(String(logsBytes)));
   }
 
   onFull(listener: (logsBytes: number) => void): void {
-    this.#everyShard.onNews((news) => {
+    this.#everyShard.onBroadcast((news) => {
       const logsBytes = Number(news.toString());
       if (Number.isSafeInteger(logsBytes)) listener(logsBytes);
     });

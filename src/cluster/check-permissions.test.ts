@@ -85,7 +85,7 @@ test("a node logs a revoked permission or user, and resumes when it is restored"
   const log: string[] = [];
   connection.watch((message) => void log.push(message));
   await broker.reload(natsUsersConfig({ all: all.replace("cronosdb.nodes.>", "other") }));
-  for (let count = 0; count < 3; count++) connection.peers.tell(Buffer.from("news"));
+  for (let count = 0; count < 3; count++) connection.peers.broadcast(Buffer.from("news"));
   await connection.log.state();
   await until(() => log.length > 0);
   assert.equal(log.length, 1);

@@ -39,7 +39,7 @@ export async function copyVerifiedRows(
   let newest = 0;
   const ask = async (question: Buffer): Promise<Buffer> => {
     const node = sources.next();
-    const page = await peers.ask(node, question);
+    const page = await peers.request(node, question);
     const mark = newestRecordOfPage(page);
     // All pages from one node share a history, so checking the last page covers the earlier ones.
     if (node !== source && hasPages && (await isLost(history.newest))) {

@@ -63,7 +63,7 @@ test("ClusterNode replicates the leader's writes, and reports its progress", asy
   const world = new World();
   const first = await world.start("a");
   await clock.advance(2_000);
-  assert.equal(first.answers, true);
+  assert.equal(first.isServingLeader, true);
   const second = await world.start("b");
   const written = world.shard?.execute((tx) => tx.put("k", bytes("1")));
   await untilSettled(clock, written ?? Promise.reject(new Error("Nobody leads")));
@@ -74,7 +74,7 @@ test("ClusterNode replicates the leader's writes, and reports its progress", asy
   view?.release();
   await untilSettled(clock, first.close());
   await clock.advance(4_000);
-  assert.equal(second.answers, true);
+  assert.equal(second.isServingLeader, true);
   const changes = "a taking over, a leading, a stopped, b taking over, b leading";
   assert.equal(world.roles.join(", "), changes);
   await untilSettled(clock, second.close());
@@ -89,7 +89,7 @@ test("ClusterNode.retire() hands over, and the node follows without leading agai
   assert.equal(await untilSettled(clock, first.retire()), true);
   assert.equal(first.leader, "b");
   await clock.advance(300);
-  assert.deepEqual([first.role, second.answers], ["following", true]);
+  assert.deepEqual([first.role, second.isServingLeader], ["following", true]);
   assert.equal(await first.retire(), false);
   await assert.rejects(untilSettled(clock, second.transfer("a")), /Node a is stopping/);
   await untilSettled(clock, second.close());
@@ -108,7 +108,7 @@ test("a node that cannot lead leaves the lease to other nodes", async () => {
   const broken = await world.start("a", { lead, onError: ({ code }) => void errors.push(code) });
   const other = await world.start("b");
   await clock.advance(30_000);
-  assert.deepEqual([broken.role, other.answers], ["following", true]);
+  assert.deepEqual([broken.role, other.isServingLeader], ["following", true]);
   assert.ok(!world.roles.includes("a joining"));
   assert.ok(errors.includes("OUT_OF_RANGE"));
   await Promise.all([broken, other].map((node) => untilSettled(clock, node.close())));
@@ -148,7 +148,7 @@ test("a node whose lease ran out during its takeover accepts a hand-over", async
   await clock.advance(100);
   const other = await world.start("b");
   await clock.advance(5_000);
-  assert.deepEqual([stalled.role, other.answers], ["following", true]);
+  assert.deepEqual([stalled.role, other.isServingLeader], ["following", true]);
   assert.equal(await untilSettled(clock, other.transfer("a")), "a");
   await Promise.all([stalled, other].map((node) => untilSettled(clock, node.close())));
 });

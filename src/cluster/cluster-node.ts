@@ -108,7 +108,7 @@ export class ClusterNode {
       ...shared,
       holds: this.#holds,
       index: () => this.index,
-      isServing: () => this.answers,
+      isServing: () => this.isServingLeader,
       isLeaseUnreachable: () => this.#isLeaseUnreachable,
       stop: () => this.#become("stopped"),
     });
@@ -116,7 +116,7 @@ export class ClusterNode {
       ...options,
       members: this.#members,
       timeoutMs,
-      rows: () => (this.answers ? this.#term.leader?.durableRows?.() : undefined),
+      rows: () => (this.isServingLeader ? this.#term.leader?.durableRows?.() : undefined),
       followed: () => (rows.isChecked && rows.isWhole ? this.#following.follower : undefined),
       leader: () => this.leader,
     });
@@ -144,7 +144,7 @@ export class ClusterNode {
   }
 
   /** Whether the node is the leader and holds a valid lease. Only then may it serve requests. */
-  get answers(): boolean {
+  get isServingLeader(): boolean {
     return this.#role === "leading" && this.#lease.isHeld;
   }
 
@@ -172,7 +172,7 @@ export class ClusterNode {
   }
 
   get olderNode(): string | undefined {
-    return this.#members.older;
+    return this.#members.olderNode;
   }
 
   keepLogFor(holders: readonly string[]): void {
@@ -222,7 +222,7 @@ export class ClusterNode {
 
   #reportPause(): void {
     const isPaused = this.#reportedRole === "paused";
-    const hasChanged = isPaused !== this.#isPaused && (isPaused || this.answers);
+    const hasChanged = isPaused !== this.#isPaused && (isPaused || this.isServingLeader);
     if (hasChanged) this.#options.onPause?.(isPaused);
     this.#isPaused = isPaused;
   }
@@ -233,7 +233,7 @@ export class ClusterNode {
    */
   #checkCutOff(): void {
     const { isCutOff: wasCutOff } = this.#cutOff;
-    this.#cutOff.look({ hasLeader: this.leader !== undefined, ...this.#options.brokers });
+    this.#cutOff.update({ hasLeader: this.leader !== undefined, ...this.#options.brokers });
     const { isCutOff } = this.#cutOff;
     if (isCutOff !== wasCutOff) this.#options.onCutOff?.(isCutOff);
     if (this.#isLeaseUnreachable) this.#term.abandon();
@@ -295,7 +295,7 @@ export class ClusterNode {
     this.#options.peers.close();
     if (this.#rows.isWhole && this.#role !== "stopped") {
       await this.#options.onRowsLeft?.(this.#rows.replica, this.#rows.history);
-      await this.#rows.forgetCopy();
+      await this.#rows.finishCopy();
     }
     this.#become("stopped");
   }
@@ -323,15 +323,15 @@ export class ClusterNode {
   /** Subscribes to the heartbeats and requests of the other nodes. */
   #listen(): void {
     const { base, peers } = this.#options;
-    peers.onNews((bytes) => {
-      const heartbeat = this.#members.hear(bytes);
+    peers.onBroadcast((bytes) => {
+      const heartbeat = this.#members.receive(bytes);
       // Read the lease now, or forwarded clients would wait for the next tick to reach the new
       // leader.
       const isNewLeader = heartbeat?.role === "taking over" && heartbeat.node !== this.lastLeader;
       if (isNewLeader && !this.#election.leads)
         void this.#guard(() => this.#election.maintainLease());
     });
-    peers.onQuestion(async (question) => {
+    peers.onRequest(async (question) => {
       const request = decodeNodeRequest(question);
       if (request)
         return encodeNodeResponse(() => this.check.answer(request) ?? this.#handleRequest(request));
@@ -443,14 +443,14 @@ export class ClusterNode {
     this.#reportPause();
     this.#checkCutOff();
     await this.#guard(async () => {
-      await this.#disk.look();
+      await this.#disk.check();
       this.#members.isFull = this.#disk.isFull;
       if (this.#disk.isFull) void this.#guard(() => this.#term.handOverFromFullDisk());
       this.#sendHeartbeat();
       this.#flushIfDue();
       this.check.tick();
       this.#logSpace.tick();
-      await this.#rows.forgetCopy();
+      await this.#rows.finishCopy();
     });
     if (this.#role === "stopped" || (this.#isClosed && this.#term.log === undefined)) return;
     const leftMs = startedAt + this.#tickMs - clock.monotonic();
@@ -474,7 +474,7 @@ export class ClusterNode {
   #flushIfDue(): void {
     if (this.#term.isEnding || this.#disk.isFull) return;
     const owner = this.#role === "leading" ? this.#term.leader : this.#following.follower;
-    this.#rows.persist(this.index, owner);
+    this.#rows.flushIfDue(this.index, owner);
   }
 
   #sendHeartbeat(): void {
@@ -486,6 +486,6 @@ export class ClusterNode {
     const applied = this.#rows.mustCopy ? 0 : this.#holds.oldest(base.appliedIndex);
     const about = { role: this.#reportedRole, lagMs, addresses, isFull: this.#disk.isFull };
     const is = { isJoining, leads: this.#election.leads, differing: this.check.differing };
-    peers.tell(encodeHeartbeat({ node: name, index, applied, ...is, ...about }));
+    peers.broadcast(encodeHeartbeat({ node: name, index, applied, ...is, ...about }));
   }
 }

@@ -109,7 +109,7 @@ export async function connectNode(
     const tellers = [peers];
     const standInPlace = (): LeaseRenewerOptions => {
       const { warn: _, ...stream } = ofLease;
-      const news = tellers.flatMap(({ lastNews }) => lastNews ?? []);
+      const news = tellers.flatMap(({ lastHeartbeat: lastNews }) => lastNews ?? []);
       const login = place.credentials?.();
       // getServer() returns an empty string while disconnected.
       const current = connection.getServer() || must(servers[0]);

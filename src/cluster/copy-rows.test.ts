@@ -55,7 +55,7 @@ test("copyRows() produces the current rows from pages read at different times", 
 
   const follower = new Follower({ replica: openReplica(copy, 300_000), clock });
   for await (const record of log.read(logIndex(follower.index + 1))) {
-    await follower.room();
+    await follower.backpressure();
     follower.apply(record);
   }
   assert.ok(follower.index >= place.wholeFrom);

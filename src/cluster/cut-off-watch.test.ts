@@ -26,10 +26,10 @@ for (const [name, all, isCutOff] of cases) {
     for (const ms of [60_000, TICK_MS, TICK_MS, TICK_MS, TICK_MS]) {
       assert.equal(watch.isCutOff, false);
       await clock.advance(ms);
-      watch.look({ hasLeader: false });
+      watch.update({ hasLeader: false });
     }
     assert.deepEqual([watch.isCutOff, watch.leaderlessMs], [isCutOff, 2_000]);
-    watch.look({ hasLeader: true });
+    watch.update({ hasLeader: true });
     assert.deepEqual([watch.isCutOff, watch.leaderlessMs], [false, 0]);
   });
 }
@@ -39,11 +39,11 @@ test("CutOffWatch of a node that reaches a follower, but only a minority of the 
   const watch = new CutOffDetector(clock, { all: [other("following", 0)] }, TICK_MS);
   for (let tick = 0; tick < 10; tick++) {
     await clock.advance(TICK_MS);
-    watch.look({ hasLeader: false });
+    watch.update({ hasLeader: false });
   }
   assert.equal(watch.isCutOff, false);
-  watch.look({ hasLeader: false, isInMinority: true });
+  watch.update({ hasLeader: false, isInMinority: true });
   assert.equal(watch.isCutOff, true);
-  watch.look({ hasLeader: true, isInMinority: true });
+  watch.update({ hasLeader: true, isInMinority: true });
   assert.equal(watch.isCutOff, false);
 });

@@ -58,7 +58,7 @@ export class CutOffDetector {
   }
 
   /** Updates the state. The node must call this on each tick. */
-  look({ hasLeader, isInMinority = false }: Contact): void {
+  update({ hasLeader, isInMinority = false }: Contact): void {
     const now = this.#clock.monotonic();
     // Count at most one tick, because a stalled process has not read the heartbeats in its sockets.
     const passedMs = Math.min(now - this.#updatedAt, this.#tickMs);

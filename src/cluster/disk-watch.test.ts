@@ -9,9 +9,9 @@ test("DiskFullMonitor reports a full disk when only the reserve is left", async 
     { reserveBytes: 100, measure: async () => disk },
     openMemoryTree(),
   );
-  await watch.look();
+  await watch.check();
   assert.equal(watch.isFull, true);
   disk.freeBytes = 200;
-  await watch.look();
+  await watch.check();
   assert.equal(watch.isFull, false);
 });

@@ -18,7 +18,7 @@ export class DiskFullMonitor {
     this.#base = base;
   }
 
-  async look(): Promise<void> {
+  async check(): Promise<void> {
     if (this.#disk === undefined) return;
     const { freeBytes, totalBytes } = await this.#disk.measure();
     const reserveBytes = Math.min(this.#disk.reserveBytes, totalBytes * RESERVE_FRACTION);

@@ -86,7 +86,7 @@ export class Election {
 
   /** Polls the lease, and claims it if it has been free for long enough. */
   async runForLeader(): Promise<void> {
-    await this.#lease.look();
+    await this.#lease.poll();
     if (this.#isTaking || !this.#mayLead || this.#lease.freeForMs < this.delayMs) return;
     this.#isTaking = true;
     const isTaken = await this.#lease.take(this.#epochSeen).finally(() => {

@@ -62,7 +62,7 @@ export class FollowerLoop {
       while (!source.isClosed) {
         serve();
         for (const record of await source.next()) {
-          await follower.room();
+          await follower.backpressure();
           for (let held; (held = gate.before(record.index));) await held;
           // Otherwise a flush could write rows that the saved history does not cover.
           assert(record.index <= (history.newest?.index ?? 0), "Rows must not pass their history");

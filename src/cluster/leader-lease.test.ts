@@ -25,7 +25,7 @@ test("LeaderLease ends for its holder before others can take it", async () => {
   const b = open(stream, time, "b");
   assert.equal(await untilSettled(time, a.take(7)), true);
   assert.deepEqual([a.isHeld, a.claim.epoch, a.claim.node], [true, 8, "a"]);
-  await untilSettled(time, b.look());
+  await untilSettled(time, b.poll());
   assert.equal(await untilSettled(time, b.take(0)), false);
   await time.advance(HOLD_MS);
   assert.equal(a.isHeld, false);
@@ -46,7 +46,7 @@ test("LeaderLease lasts as long as its holder has set, whatever others have set"
   const a = new LeaderLease({ ...parts, stream: connection, node: "a", deadlines });
   const b = open(stream, time, "b");
   await untilSettled(time, a.take(0));
-  await untilSettled(time, b.look());
+  await untilSettled(time, b.poll());
   await time.advance(9_900);
   assert.equal(a.isHeld, true);
   await time.advance(1_000);
@@ -62,16 +62,16 @@ test("LeaderLease is free at once after its release, and is not inherited by a n
   const a = open(stream, time, "a");
   await untilSettled(time, a.take(0));
   const again = open(stream, time, "aa");
-  await untilSettled(time, again.look());
+  await untilSettled(time, again.poll());
   assert.ok(again.freeForMs < 0);
   const renewing = a.renew();
   a.end();
   await untilSettled(time, renewing);
   assert.equal(a.isHeld, false, "an answer that was on its way does not bring it back");
   assert.equal(await untilSettled(time, a.renew()), false);
-  await untilSettled(time, a.giveBack());
+  await untilSettled(time, a.release());
   assert.equal(a.isHeld, false);
-  await untilSettled(time, again.look());
+  await untilSettled(time, again.poll());
   assert.equal(await untilSettled(time, again.take(0)), true);
 });
 
@@ -82,8 +82,8 @@ test("LeaderLease can be given to a node; others wait as if it had taken it", as
   const b = open(stream, time, "b");
   const c = open(stream, time, "c");
   await untilSettled(time, a.take(0));
-  await untilSettled(time, a.giveBack("b"));
-  await untilSettled(time, Promise.all([b.look(), c.look()]));
+  await untilSettled(time, a.release("b"));
+  await untilSettled(time, Promise.all([b.poll(), c.poll()]));
   assert.deepEqual([a.isHeld, b.isGivenToUs, c.isGivenToUs], [false, true, false]);
   assert.deepEqual([b.freeForMs >= 0, c.freeForMs < 0], [true, true]);
   await time.advance(FREE_MS);
@@ -97,7 +97,7 @@ test("LeaderLease waits longer for a claim of an earlier version", async () => {
   const stream = new SimulatedStream();
   stream.apply(1, 0, Buffer.from(JSON.stringify({ node: "old", process: "p", epoch: 3 })));
   const lease = open(stream, time, "a");
-  await untilSettled(time, lease.look());
+  await untilSettled(time, lease.poll());
   await time.advance(5_000);
   assert.equal(await untilSettled(time, lease.take(0)), false);
   await time.advance(500);
@@ -133,7 +133,7 @@ test("no two nodes hold the lease, whatever network and processes do", async () 
       const connection = stream.connect({ clock, random, faults });
       const lease = new LeaderLease({ stream: connection, clock, random, node });
       const tick = async (): Promise<void> => {
-        await lease.look().catch(() => undefined);
+        await lease.poll().catch(() => undefined);
         if (!(await lease.renew())) await lease.take(0);
         clock.after(random.below(1_500), () => void tick());
       };
@@ -171,6 +171,6 @@ test("LeaderLease is handed over although a renewal is still being stored", asyn
     await sleep(parts.clock, 200);
     return publish(sequence, fence, data).finally(() => (isStoring = false));
   };
-  await untilSettled(parts.clock, Promise.all([lease.renew(), lease.giveBack("b")]));
+  await untilSettled(parts.clock, Promise.all([lease.renew(), lease.release("b")]));
   assert.deepEqual([lease.claim.node, lease.isGiven, lease.isHeld], ["b", true, false]);
 });

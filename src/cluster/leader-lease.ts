@@ -153,7 +153,7 @@ export class LeaderLease implements Leadership {
   }
 
   /** Polls the stream for a newer claim. Throws UNAVAILABLE if the stream does not respond. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const { stream, clock } = this.#options;
     const known = this.#seen.sequence;
     const { lastSequence } = await stream.state();
@@ -222,7 +222,7 @@ export class LeaderLease implements Leadership {
    * that node can take the lease immediately and other nodes must wait. Otherwise the first claim
    * wins.
    */
-  async giveBack(to = ""): Promise<void> {
+  async release(to = ""): Promise<void> {
     this.end();
     // Wait for a renewal in flight. While the servers store it, they reject other claims but do not
     // return it yet.
@@ -231,7 +231,7 @@ export class LeaderLease implements Leadership {
     for (let tries = 0; this.isOurs && tries < RELEASE_TRIES; tries++) {
       const { epoch: last, holdMs } = this.#seen;
       const isStored = await this.#publish({ ...noClaim, node: to, epoch: last, holdMs });
-      if (!isStored) await this.look().catch(() => undefined);
+      if (!isStored) await this.poll().catch(() => undefined);
     }
   }
 
@@ -290,7 +290,7 @@ export class LeaderLease implements Leadership {
     this.#sending = sending.catch(() => undefined);
     const isStored = (await sending) === true;
     // The sequence may hold another node's claim, or this claim if only the response was lost.
-    if (!isStored) await this.look().catch(() => undefined);
+    if (!isStored) await this.poll().catch(() => undefined);
     return isStored;
   }
 

@@ -46,7 +46,7 @@ export class LeaderNetwork implements Network {
     const onStream = (port: string, stream: NodeStream): boolean =>
       this.#acceptStream(port, stream);
     this.#streams = new NodeStreams({ ...parts, node: peerName(parts.own()), onStream });
-    parts.roster.onNews(({ shard, epoch }) => {
+    parts.roster.onHeartbeat(({ shard, epoch }) => {
       for (const [stream, other] of this.#open) {
         if (other.shard === shard && other.epoch < epoch) stream.destroy();
       }
@@ -64,7 +64,7 @@ export class LeaderNetwork implements Network {
     if (leader === undefined || !holdsLease()) throw noLeader(address);
     const port = ["link", LINK_VERSION, own().shard, own().epoch, leader.epoch].join(" ");
     const stream = this.#streams.open(peerName(leader), { port, ends: {} });
-    const isTaken = await awaitWithTimeout(clock, ACCEPT_MS_MAX, stream.isTaken);
+    const isTaken = await awaitWithTimeout(clock, ACCEPT_MS_MAX, stream.isAccepted);
     if (isTaken === true && !stream.destroyed) return this.#channelOf(stream, leader);
     stream.destroy();
     throw noLeader(address);
@@ -79,7 +79,7 @@ export class LeaderNetwork implements Network {
     const { own, holdsLease } = this.#parts;
     const isForUs = version === LINK_VERSION && asked === own().epoch && holdsLease();
     if (this.#accept === undefined || !isForUs || this.#isReplaced({ shard, epoch })) return false;
-    stream.taken();
+    stream.accept();
     this.#accept(this.#channelOf(stream, { shard, epoch }));
     return true;
   }

@@ -156,7 +156,7 @@ export class LeaderTerm {
     // The lease has expired, and trying to release it would only delay the start of the follower.
     if (this.#parts.isLeaseUnreachable() && !this.#lease.isHeld) return this.#lease.end();
     const wasOurs = this.#lease.isOurs;
-    await this.#lease.giveBack(next);
+    await this.#lease.release(next);
     if (next === undefined || !wasOurs) return;
     // Notify the successor, which would otherwise notice only at its next tick.
     const taking = sendNodeRequest(peers, next, { kind: "lead" });

@@ -21,7 +21,7 @@ test("Link sends all messages of a tick in one frame, in order, with its time", 
   const served: unknown[] = [];
   const { link, heard } = await linked((name, args) => served.push(name) && args);
   const values = [Buffer.alloc(100_000, 1), 5n, "\xff", undefined];
-  link.tell("first", []);
+  link.notify("first", []);
   const answers = await Promise.all([link.call("second", values), link.call("third", [])]);
   assert.deepEqual(answers, [values, []]);
   assert.deepEqual(served, ["first", "second", "third"]);

@@ -96,7 +96,7 @@ export class Link {
     });
   }
 
-  tell(name: string, args: readonly unknown[]): void {
+  notify(name: string, args: readonly unknown[]): void {
     this.#send([NOTICE, name, args]);
   }
 

@@ -31,10 +31,10 @@ test("Links serves local calls at once, and dials until the other process listen
   const first = await start(0);
   await clock.advance(100);
   assert.equal(await first.service.call(1, "who"), "0 asks 1");
-  const before = first.links.to(1);
+  const before = first.links.linkToken(1);
   first.host.cut();
   await clock.advance(100);
-  assert.deepEqual([first.links.others, first.links.to(1) === before], [[1], false]);
+  assert.deepEqual([first.links.others, first.links.linkToken(1) === before], [[1], false]);
 });
 
 test("requests wait for a restarting process, up to a timeout", async () => {
@@ -49,14 +49,14 @@ test("requests wait for a restarting process, up to a timeout", async () => {
   assert.ok(waiting !== undefined);
   await clock.advance(2);
   await waiting;
-  assert.deepEqual([first.links.whenUp(1), first.links.to(1)], [undefined, undefined]);
+  assert.deepEqual([first.links.whenUp(1), first.links.linkToken(1)], [undefined, undefined]);
 });
 
-test("lacks() is true for a service that a linked process has not announced", async () => {
+test("lacksService() is true for a service that a linked process has not announced", async () => {
   const { clock, start } = processes();
   const { links } = await start(0);
-  assert.equal(links.lacks(1, "newer"), false);
+  assert.equal(links.lacksService(1, "newer"), false);
   await start(1);
   await clock.advance(100);
-  assert.deepEqual([links.lacks(1, "test"), links.lacks(1, "newer")], [false, true]);
+  assert.deepEqual([links.lacksService(1, "test"), links.lacksService(1, "newer")], [false, true]);
 });

@@ -68,7 +68,7 @@ export interface LinkService<Calls> {
     ...args: Arguments<Calls[Name]>
   ): Promise<Result<Calls[Name]>>;
   /** Sends a one-way notice, which is dropped if there is no link. */
-  tell<Name extends keyof Calls & string>(
+  notify<Name extends keyof Calls & string>(
     shard: number,
     name: Name,
     ...args: Arguments<Calls[Name]>
@@ -97,7 +97,7 @@ export class Links {
   readonly own: number;
   /** Converts an error before it is sent to a remote caller. See LinkHost. */
   describe: (error: unknown) => CronosError = toCronosError;
-  doorman: LinkHandshake | undefined;
+  handshake: LinkHandshake | undefined;
   readonly #parts: LinksParts;
   readonly #links: (Link | undefined)[] = [];
   /** The links whose handshake is not complete. */
@@ -147,7 +147,7 @@ export class Links {
    * Returns whether the linked process has not announced a service, which must then not be called.
    * Use it only for services newer than release 0.2.0, because that release announces none.
    */
-  lacks(shard: number, service: string): boolean {
+  lacksService(shard: number, service: string): boolean {
     return this.#links[shard] !== undefined && this.#announced[shard]?.has(service) !== true;
   }
 
@@ -164,11 +164,11 @@ export class Links {
     }
     return {
       call: (shard, name, ...args) => this.#call(shard, must(names.get(name)), args) as never,
-      tell: (shard, name, ...args) => {
+      notify: (shard, name, ...args) => {
         const full = must(names.get(name));
         if (this.#parts.refusal?.(full, args) !== undefined) return;
         if (shard === this.own) this.#serve(shard, full, args);
-        else this.#links[shard]?.tell(full, args);
+        else this.#links[shard]?.notify(full, args);
       },
     };
   }
@@ -189,7 +189,7 @@ export class Links {
    * Returns a token for the current link, or undefined if there is none. No message was lost while
    * the token stays the same.
    */
-  to(shard: number): object | undefined {
+  linkToken(shard: number): object | undefined {
     return shard === this.own ? this : this.#links[shard];
   }
 
@@ -198,7 +198,7 @@ export class Links {
    * timeout, when the process is still down.
    */
   whenUp(shard: number): Promise<void> | undefined {
-    const isNew = this.#outages[shard] === undefined && this.to(shard) === undefined;
+    const isNew = this.#outages[shard] === undefined && this.linkToken(shard) === undefined;
     if (isNew) this.awaitNext(shard);
     return this.#outages[shard]?.over;
   }
@@ -212,7 +212,7 @@ export class Links {
   }
 
   /** Resolves when the other processes have received all earlier messages, or do not respond. */
-  async heard(): Promise<void> {
+  async awaitDelivery(): Promise<void> {
     const pings = this.others.map((shard) => this.#call(shard, "ping", []));
     await awaitWithTimeout(this.#parts.clock, DELIVERY_MS_MAX, Promise.allSettled(pings));
   }
@@ -266,7 +266,7 @@ export class Links {
     if (this.#isClosed) return channel.close();
     let shard = dialled ?? -1;
     const hello = (): void => {
-      link.tell("hello", [this.own, this.doorman?.greeting(shard), this.#services]);
+      link.notify("hello", [this.own, this.handshake?.greeting(shard), this.#services]);
     };
     const link: Link = new Link(channel, {
       ...this.#parts,
@@ -276,7 +276,7 @@ export class Links {
         if (this.#links[shard] === link) return this.#serve(shard, name, args);
         shard = args[0] as number;
         if (dialled === undefined) hello();
-        if (this.doorman?.admits(shard, args[1]) !== false) {
+        if (this.handshake?.admits(shard, args[1]) !== false) {
           this.#announced[shard] = new Set(args[2] as readonly string[] | undefined);
           return this.#up(shard, link);
         }

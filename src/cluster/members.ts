@@ -71,7 +71,7 @@ export class ClusterMembers {
   }
 
   /** Records and returns a heartbeat. Malformed heartbeats and this node's own are ignored. */
-  hear(bytes: Buffer): Heartbeat | undefined {
+  receive(bytes: Buffer): Heartbeat | undefined {
     const news = decodeHeartbeat(bytes);
     if (news === undefined || news.node === this.#node) return undefined;
     this.#members.set(news.node, { ...news, heardAt: this.#clock.monotonic() });
@@ -110,7 +110,7 @@ export class ClusterMembers {
    * The name of a node that runs an earlier release, if any. A stopped node counts for an hour,
    * because it may return.
    */
-  get older(): string | undefined {
+  get olderNode(): string | undefined {
     for (const { node, heardAt, featureLevel = 0 } of this.#members.values()) {
       if (featureLevel < FEATURE_LEVEL && this.#clock.monotonic() - heardAt <= KEPT_MS) return node;
     }
@@ -126,7 +126,7 @@ export class ClusterMembers {
    * Counts the nodes, other than `except`, that are better candidates for leader than this node at
    * record `index`.
    */
-  betterThan(index: number, except?: string): number {
+  countBetterCandidates(index: number, except?: string): number {
     return this.live.filter((other) => {
       if (other.isJoining || other.node === except) return false;
       if ((other.isFull === true) !== this.isFull) return this.isFull;

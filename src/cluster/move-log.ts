@@ -74,15 +74,15 @@ export async function moveLogToCluster(options: MoveLogOptions): Promise<void> {
   } finally {
     renewing.isOver = true;
     await renewal;
-    await lease.giveBack();
+    await lease.release();
   }
 }
 
 async function takeLease(lease: LeaderLease, { own, clock }: MoveLogOptions): Promise<void> {
-  await lease.look();
+  await lease.poll();
   for (let freeForMs = lease.freeForMs; !(await lease.take(own.headEpoch));) {
     await sleep(clock, TICK_MS);
-    await lease.look();
+    await lease.poll();
     // `freeForMs` grows with time, unless a live leader renews the lease.
     if (lease.freeForMs < freeForMs + TICK_MS / 2) throw alreadyLedError(lease.claim.node);
     freeForMs = lease.freeForMs;

@@ -20,12 +20,12 @@ test("NatsPeers broadcasts to all nodes and sends requests to one", async (t) =>
       const peers = new NatsPeers(connection, { shard: "s", node, timeoutMs: 3_000 });
       const heard: string[] = [];
       const hear = new Promise<void>((resolve) => {
-        peers.onNews((news) => {
+        peers.onBroadcast((news) => {
           heard.push(String(news));
           resolve();
         });
       });
-      peers.onQuestion(async (question) => {
+      peers.onRequest(async (question) => {
         if (question.length === 0) throw new Error("No question");
         return Buffer.from(`${node} heard ${String(question)}`);
       });
@@ -38,17 +38,17 @@ test("NatsPeers broadcasts to all nodes and sends requests to one", async (t) =>
   // A subscription takes a moment to reach the other servers.
   for (const node of ["b", "c"]) {
     await until(() =>
-      a.peers.ask(node, Buffer.from("?")).then(
+      a.peers.request(node, Buffer.from("?")).then(
         () => true,
         () => false,
       ),
     );
   }
-  assert.equal(String(await a.peers.ask("b", Buffer.from("hello"))), "b heard hello");
-  await assert.rejects(a.peers.ask("nobody", Buffer.from("hello")), hasCode("UNAVAILABLE"));
-  a.peers.tell(Buffer.from("news"));
+  assert.equal(String(await a.peers.request("b", Buffer.from("hello"))), "b heard hello");
+  await assert.rejects(a.peers.request("nobody", Buffer.from("hello")), hasCode("UNAVAILABLE"));
+  a.peers.broadcast(Buffer.from("news"));
   await Promise.all(nodes.map(({ hear }) => hear));
   assert.deepEqual(c.heard, ["news"]);
   c.peers.close();
-  await assert.rejects(a.peers.ask("c", Buffer.from("hello")), hasCode("UNAVAILABLE"));
+  await assert.rejects(a.peers.request("c", Buffer.from("hello")), hasCode("UNAVAILABLE"));
 });

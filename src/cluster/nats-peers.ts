@@ -53,7 +53,7 @@ export interface SentHeartbeat {
 }
 
 export class NatsPeers implements Peers {
-  lastNews: SentHeartbeat | undefined;
+  lastHeartbeat: SentHeartbeat | undefined;
   readonly #connection: NatsConnection;
   readonly #subject: string;
   readonly #node: string;
@@ -69,19 +69,19 @@ export class NatsPeers implements Peers {
     this.#answerMsMax = ANSWER_TIMEOUTS * (place.timeoutMs ?? defaultClusterTimeouts.timeoutMs);
   }
 
-  tell(news: Uint8Array): void {
+  broadcast(news: Uint8Array): void {
     // Copy the bytes, because passing a view to another thread would copy its whole buffer.
-    this.lastNews = { subject: this.#subject, data: new Uint8Array(news) };
+    this.lastHeartbeat = { subject: this.#subject, data: new Uint8Array(news) };
     // Losing a heartbeat while disconnected is harmless, because the next one follows within a
     // second.
     if (!this.#connection.isClosed()) this.#connection.publish(this.#subject, news);
   }
 
-  onNews(listener: (news: Buffer) => void): void {
+  onBroadcast(listener: (news: Buffer) => void): void {
     this.#subscribe(this.#subject, (data) => listener(data));
   }
 
-  async ask(node: string, question: Uint8Array): Promise<Buffer> {
+  async request(node: string, question: Uint8Array): Promise<Buffer> {
     try {
       const subject = `${this.#subject}.${node}`;
       const timeout = this.#answerMsMax;
@@ -101,7 +101,7 @@ export class NatsPeers implements Peers {
     }
   }
 
-  onQuestion(answer: (question: Buffer) => Promise<Uint8Array>): void {
+  onRequest(answer: (question: Buffer) => Promise<Uint8Array>): void {
     this.#subscribe(`${this.#subject}.${this.#node}`, (data, message) => {
       const respond = (piece: ResponseChunk | undefined): void => {
         if (piece !== undefined) message.respond(piece.data, nextChunkHeaders(piece.next));

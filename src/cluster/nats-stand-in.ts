@@ -31,7 +31,7 @@ export async function connectLeaseRenewer(
   };
   const close = () => connection.close();
   try {
-    return { leases: await NatsShardStream.open(connection, place), tell, close };
+    return { leases: await NatsShardStream.open(connection, place), repeatHeartbeat: tell, close };
   } catch (error) {
     await close();
     throw error;

@@ -46,7 +46,7 @@ export async function sendNodeRequest(
   request: NodeRequest,
 ): Promise<string> {
   const text = Buffer.from(JSON.stringify(request));
-  const bytes = await peers.ask(node, Buffer.concat([Buffer.alloc(kindBytes), text]));
+  const bytes = await peers.request(node, Buffer.concat([Buffer.alloc(kindBytes), text]));
   const answer = answerOf(bytes);
   if (answer?.error !== undefined) throw new CronosError(answer.error.code, answer.error.message);
   if (answer?.node !== undefined) return answer.node;

@@ -20,7 +20,7 @@ test("NodeRows persists new records every 3 s, one flush at a time", async () =>
   const owner = { flush: () => new Promise<void>((resolve) => ends.push(resolve)) };
   const flushesAfter = async (ms: number, index: number): Promise<number> => {
     await clock.advance(ms);
-    rows.persist(index, owner);
+    rows.flushIfDue(index, owner);
     return ends.length;
   };
   assert.equal(await flushesAfter(2_999, 1), 0);

@@ -83,7 +83,7 @@ export class NodeRows {
   }
 
   /** Removes the copy's progress file once the base tree includes record `wholeFrom`. */
-  async forgetCopy(): Promise<void> {
+  async finishCopy(): Promise<void> {
     const { base, copyPlace } = this.#options;
     if (this.#mustCopy || this.#wholeFrom === 0 || base.appliedIndex < this.#wholeFrom) return;
     await copyPlace.remove();
@@ -101,7 +101,7 @@ export class NodeRows {
    * Asks the current leader or follower to flush if there are new records and PERSIST_MS has
    * passed.
    */
-  persist(index: number, owner: { flush?(): Promise<void> } | undefined): void {
+  flushIfDue(index: number, owner: { flush?(): Promise<void> } | undefined): void {
     const now = this.#options.clock.monotonic();
     const last = this.#persisted;
     if (index === last.index || now < last.at + PERSIST_MS || this.#isPersisting) return;

@@ -49,7 +49,7 @@ test("NodeStream breaks at both ends when a frame is missing", async () => {
   await new Promise(setImmediate);
   near.write("b");
   await new Promise(setImmediate);
-  near.tellAlive();
+  near.sendKeepAlive();
   await closed;
 });
 
@@ -61,7 +61,7 @@ test("NodeStream returns a client together with the requests that were still in 
   await until(() => far.isReturnable);
   far.write(Buffer.alloc(2_000_000));
   near.write(unread);
-  const given = Object.assign(far, { clientState: state }).giveBack();
+  const given = Object.assign(far, { clientState: state }).returnClient();
   let replies = 0;
   near.on("data", (bytes: Buffer) => (replies += bytes.length));
   await Promise.all([given, until(() => near.closed)]);

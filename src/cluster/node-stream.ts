@@ -83,7 +83,8 @@ export class NodeStream extends Duplex implements ConnectionEndpoints {
   /** Whether the other end has called allowReturn(). */
   isReturnable = false;
   /**
-   * The client that the other end has returned with giveBack(). It is set before the "end" event.
+   * The client that the other end has returned with returnClient(). It is set before the "end"
+   * event.
    */
   returned: SuspendedClient | undefined;
   /** The data of a returned client that has arrived so far. */
@@ -101,7 +102,7 @@ export class NodeStream extends Duplex implements ConnectionEndpoints {
   /**
    * Resolves with true when a server accepts the stream, or with false if the stream breaks first.
    */
-  readonly isTaken = new Promise<boolean>((resolve) => {
+  readonly isAccepted = new Promise<boolean>((resolve) => {
     this.#resolveAccepted = resolve;
   });
   #source: Readable | undefined;
@@ -174,12 +175,12 @@ export class NodeStream extends Duplex implements ConnectionEndpoints {
   }
 
   /** Sends a keep-alive frame, whose sequence number also lets the other end detect lost frames. */
-  tellAlive(): void {
+  sendKeepAlive(): void {
     this.#send("alive", nothing);
   }
 
   /** Notifies the other end that a local server has accepted the stream. */
-  taken(): void {
+  accept(): void {
     this.#send("taken", nothing);
   }
 
@@ -198,7 +199,7 @@ export class NodeStream extends Duplex implements ConnectionEndpoints {
   /**
    * Returns the client to the other end, together with all data that is unread or still in flight.
    */
-  giveBack(): Promise<void> {
+  returnClient(): Promise<void> {
     this.write(nothing, () => {
       this.#send("return", nothing);
       this.write(`${JSON.stringify(this.clientState)}\n`);

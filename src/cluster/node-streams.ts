@@ -90,7 +90,7 @@ export class NodeStreams {
   }
 
   /** Destroys the streams that match, such as all streams to a former leader. */
-  breakThose(isMeant: (stream: NodeStream) => boolean): void {
+  destroyMatching(isMeant: (stream: NodeStream) => boolean): void {
     for (const { stream } of this.#open.values()) if (isMeant(stream)) stream.destroy();
   }
 
@@ -105,14 +105,14 @@ export class NodeStreams {
       stream.finish();
       return closed;
     });
-    const giveUp = (): void => this.breakThose(({ isOurs }) => isOurs);
+    const giveUp = (): void => this.destroyMatching(({ isOurs }) => isOurs);
     const patience = this.#options.clock.after(FINISH_MS, giveUp);
     await Promise.all(finishing);
     patience.cancel();
   }
 
   close(): void {
-    this.breakThose(() => true);
+    this.destroyMatching(() => true);
     this.#timer?.cancel();
   }
 
@@ -157,7 +157,7 @@ export class NodeStreams {
     const since = this.#options.clock.monotonic() - SILENT_MS;
     for (const { stream, heardAt } of this.#open.values()) {
       if (heardAt < since) stream.destroy();
-      else stream.tellAlive();
+      else stream.sendKeepAlive();
     }
     if (this.#open.size === 0) return;
     this.#timer = this.#options.clock.after(ALIVE_MS, () => this.#checkLiveness());

@@ -4,12 +4,12 @@
  */
 export interface Peers {
   /** Broadcasts a heartbeat to all other nodes. It may arrive late, twice or never. */
-  tell(news: Uint8Array): void;
-  onNews(listener: (news: Buffer) => void): void;
+  broadcast(news: Uint8Array): void;
+  onBroadcast(listener: (news: Buffer) => void): void;
   /** Sends a request to one node. Throws UNAVAILABLE if there is no response. */
-  ask(node: string, question: Uint8Array): Promise<Buffer>;
+  request(node: string, question: Uint8Array): Promise<Buffer>;
   /** Registers the request handler. If the handler rejects, no response is sent. */
-  onQuestion(answer: (question: Buffer) => Promise<Uint8Array>): void;
+  onRequest(answer: (question: Buffer) => Promise<Uint8Array>): void;
   /**
    * Sends a one-way message to one node. Messages arrive in order, but some may be lost during a
    * reconnect.

@@ -98,10 +98,10 @@ export class ReplicaProcess {
     this.#parts = parts;
     this.#progress = new ReplicaProgress(clock, () => node.index);
     this.roster = new ReplicaRoster(peers, clock, own);
-    this.roster.onNews((replica) => this.#onHeartbeat(replica));
+    this.roster.onHeartbeat((replica) => this.#onHeartbeat(replica));
     const holdsLease = (): boolean => node.holdsLease;
     this.network = new LeaderNetwork({ ...parts, roster: this.roster, own, holdsLease });
-    peers.onQuestion(async (question) => {
+    peers.onRequest(async (question) => {
       const { bytes, ...answer } = await this.#answer(question).catch(
         (error: unknown): ReplicaResponse => {
           const { code, message } = toCronosError(error);
@@ -206,7 +206,7 @@ export class ReplicaProcess {
   /** Announces that the node is about to stop, so that no shard is handed over to it. */
   stopping(): void {
     this.#isStopping = true;
-    this.roster.tell();
+    this.roster.sendHeartbeat();
   }
 
   close(): void {
@@ -305,7 +305,7 @@ export class ReplicaProcess {
   }
 
   async #ask(whom: Peer, question: ReplicaRequest): Promise<ReplicaResponse> {
-    const bytes = await this.#parts.peers.ask(
+    const bytes = await this.#parts.peers.request(
       peerName(whom),
       Buffer.from(JSON.stringify(question)),
     );

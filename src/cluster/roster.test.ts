@@ -15,7 +15,7 @@ test("ReplicaRoster tracks running processes, picks the newest leader, and ignor
   const old = join("a", 1);
   const next = join("b", 2);
   for (const news of ["{", "null", '{"shard":1}'])
-    network.connect("c", clock).tell(Buffer.from(news));
+    network.connect("c", clock).broadcast(Buffer.from(news));
   await clock.advance(500);
   assert.deepEqual([old.replicas.length, findShardLeader(old.replicas, 1)?.node], [2, "b"]);
   next.close();

@@ -55,8 +55,8 @@ export class ReplicaRoster {
     this.#peers = peers;
     this.#clock = clock;
     this.#own = own;
-    peers.onNews((news) => this.#receive(news));
-    this.tell();
+    peers.onBroadcast((news) => this.#receive(news));
+    this.sendHeartbeat();
   }
 
   /** The running replicas, including this one. */
@@ -76,15 +76,15 @@ export class ReplicaRoster {
     return highest;
   }
 
-  onNews(listener: (replica: ShardReplica) => void): void {
+  onHeartbeat(listener: (replica: ShardReplica) => void): void {
     this.#listeners.push(listener);
   }
 
   /** Broadcasts this replica's state now, and then periodically. */
-  tell(): void {
+  sendHeartbeat(): void {
     this.#timer?.cancel();
-    this.#peers.tell(Buffer.from(JSON.stringify(this.#own())));
-    this.#timer = this.#clock.after(HEARTBEAT_MS, () => this.tell());
+    this.#peers.broadcast(Buffer.from(JSON.stringify(this.#own())));
+    this.#timer = this.#clock.after(HEARTBEAT_MS, () => this.sendHeartbeat());
   }
 
   close(): void {

@@ -33,7 +33,7 @@ class Node {
       connect: async () => {
         this.connections++;
         const close = async () => void this.connections--;
-        return { leases: connect(this.thread), tell: () => this.told++, close };
+        return { leases: connect(this.thread), repeatHeartbeat: () => this.told++, close };
       },
       onRenewed: (renewal) => (newest = renewal),
     });
@@ -48,7 +48,7 @@ class Node {
   async run(): Promise<never> {
     const { lease } = this;
     for (;;) {
-      const step = lease.isHeld ? lease.renew() : lease.look().then(() => lease.take(0));
+      const step = lease.isHeld ? lease.renew() : lease.poll().then(() => lease.take(0));
       await Promise.all([step.catch(() => undefined), sleep(this.main, 400)]);
     }
   }

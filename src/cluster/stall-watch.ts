@@ -32,7 +32,7 @@ const BUSY_SHARE_MIN = 0.05;
 export interface LeaseRenewerConnection {
   readonly leases: ShardStream;
   /** Repeats the node's last heartbeat, so that the other nodes do not consider it down. */
-  tell(): void;
+  repeatHeartbeat(): void;
   close(): Promise<void>;
 }
 
@@ -104,7 +104,7 @@ export class StallWatchdog {
     const passedMs = clock.monotonic() - beat.at;
     const sent = { monotonic: held.sent.monotonic + passedMs, wall: held.sent.wall + passedMs };
     const sequence = lastSequence + 1;
-    connection.tell();
+    connection.repeatHeartbeat();
     const { kind } = await leases.publish(sequence, 0, newest.data);
     if (kind === "stored") onRenewed({ process, epoch, sequence, sent });
   }

@@ -28,7 +28,7 @@ export function electionDelayMs(
 ): number {
   if (lease.isGivenToUs) return 0;
   const { node } = lease.claim;
-  const rankMs = members.betterThan(index, node) * RANK_DELAY_MS;
+  const rankMs = members.countBetterCandidates(index, node) * RANK_DELAY_MS;
   if (!members.isLeading(node, SILENT_MS)) return rankMs;
   return lease.renewableForMs < RENEWAL_MS ? Infinity : LATE_MS + rankMs;
 }

@@ -296,7 +296,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
    */
   isOpenDelivery(deliveryId: string): boolean {
     const delivery = this.#model.dispatcher.open.find(deliveryId);
-    if (delivery?.isOut !== true || delivery.isSettling) return false;
+    if (delivery?.isOpen !== true || delivery.isSettling) return false;
     const { topic } = delivery.group;
     return topic.isWhole && this.shards?.topics.isAway(topic.ref) !== true;
   }
@@ -369,8 +369,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   async stats(): Promise<EngineStats> {
     const own = await shardStatistics(this.#shard, this.#parts);
     const events = (await this.shards?.topics.counts()) ?? this.#services.events.counts();
-    const models = { ...events, ...(await this.documents.countsOfAll()) };
-    return { ...models, ...own, ...this.seriesWork.figures() };
+    const models = { ...events, ...(await this.documents.countsOfAllShards()) };
+    return { ...models, ...own, ...this.seriesWork.statistics() };
   }
 
   [Symbol.asyncDispose](): Promise<void> {

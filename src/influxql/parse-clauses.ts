@@ -131,7 +131,7 @@ export function parseDurationOrInf(cursor: TokenCursor): bigint {
   const token = cursor.next();
   if (token.kind === "INF") return 0n;
   if (token.kind !== "DURATIONVAL") throw cursor.unexpected(token, "duration");
-  return parseDuration(token.text, ` at ${cursor.placeOf(token)}`);
+  return parseDuration(token.text, ` at ${cursor.positionOf(token)}`);
 }
 
 /** Parses a duration, and rejects INF. */

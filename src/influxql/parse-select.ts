@@ -103,7 +103,7 @@ function parseFieldExpression(cursor: TokenCursor): Expression {
   const expression = parseExpression(cursor);
   const operator = conditionOperator(expression);
   if (operator === undefined) return expression;
-  const place = cursor.placeOf(first);
+  const place = cursor.positionOf(first);
   const message = `invalid operator ${operator} in SELECT clause at ${place}`;
   throw new ParseError(`${message}; operator is intended for WHERE clause`);
 }

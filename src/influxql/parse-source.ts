@@ -123,7 +123,7 @@ function acceptJoin(cursor: TokenCursor): Omit<JoinShape, "on"> | { kind: "merge
 function parseTolerance(cursor: TokenCursor): bigint {
   const token = cursor.next();
   if (token.kind !== "DURATIONVAL") throw cursor.unexpected(token, "duration");
-  return parseDuration(token.text, ` at ${cursor.placeOf(token)}`);
+  return parseDuration(token.text, ` at ${cursor.positionOf(token)}`);
 }
 
 function expectJoin(cursor: TokenCursor, token: Token): void {

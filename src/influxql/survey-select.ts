@@ -54,7 +54,10 @@ export function findAffectedWindows(
         const key = keyOf(group.tags);
         const span = spans.get(key);
         if (span === undefined) continue;
-        wider.set(key, enclosingSpan(wider.get(key) ?? span, await run.reach(group, span)));
+        wider.set(
+          key,
+          enclosingSpan(wider.get(key) ?? span, await run.affectedWindows(group, span)),
+        );
       }
       spans = wider;
     }

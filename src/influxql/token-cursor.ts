@@ -110,10 +110,10 @@ export class TokenCursor {
 
   /** Creates an error whose message ends with the position of a token. */
   error(message: string, at: Token): ParseError {
-    return new ParseError(`${message} at ${this.placeOf(at)}`);
+    return new ParseError(`${message} at ${this.positionOf(at)}`);
   }
 
-  placeOf(token: Token): string {
+  positionOf(token: Token): string {
     return formatTextPosition(this.#scanner.text, token.at);
   }
 

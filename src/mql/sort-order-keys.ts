@@ -116,7 +116,7 @@ function firstOf(places: readonly PathPosition[], reader: SortKeyReader): readon
   const elements = new ElementCursor(array.bytes, array.at);
   let first: readonly unknown[] | undefined;
   while (elements.next()) {
-    const element = elements.keep();
+    const element = elements.toRawValue();
     const key = firstOf(
       places.map((place) => inElement(place, element)),
       reader,
@@ -146,7 +146,7 @@ function* firstInSteps(
   const elements = new ElementCursor(array.bytes, array.at);
   let first: readonly unknown[] | undefined;
   while (elements.next()) {
-    const element = elements.keep();
+    const element = elements.toRawValue();
     const inner = places.map((place) => inElement(place, element));
     const isLarge = inner.some(needsSteps);
     const key = isLarge ? yield* firstInSteps(inner, reader) : firstOf(inner, reader);

@@ -65,7 +65,7 @@ function follow(value: RawValue, names: readonly Buffer[], values: BsonValue[]):
   }
   if (value.type === bsonTypes.array) {
     const element = findElement(value.bytes, value.at, name);
-    if (element !== undefined) follow(element.keep(), rest, values);
+    if (element !== undefined) follow(element.toRawValue(), rest, values);
     for (const each of elementsOf(value)) {
       if (each.type === bsonTypes.document) follow(each, names, values);
     }
@@ -73,12 +73,12 @@ function follow(value: RawValue, names: readonly Buffer[], values: BsonValue[]):
   }
   if (value.type !== bsonTypes.document) return;
   const field = findElement(value.bytes, value.at, name);
-  if (field !== undefined) follow(field.keep(), rest, values);
+  if (field !== undefined) follow(field.toRawValue(), rest, values);
 }
 
 export function elementsOf(array: RawValue): RawValue[] {
   const values: RawValue[] = [];
   const elements = new ElementCursor(array.bytes, array.at);
-  while (elements.next()) values.push(elements.keep());
+  while (elements.next()) values.push(elements.toRawValue());
   return values;
 }

@@ -4,7 +4,7 @@ import { DirectWritePolicy } from "./direct-writes.ts";
 
 function after(...durationsMs: number[]): DirectWritePolicy {
   const writes = new DirectWritePolicy();
-  for (const ms of durationsMs) writes.took(ms, 400);
+  for (const ms of durationsMs) writes.recordWrite(ms, 400);
   return writes;
 }
 
@@ -19,9 +19,9 @@ test("small writes are direct once the disk has proved to be fast", () => {
 
 test("the write after a large one is not direct", () => {
   const writes = after(...fast);
-  writes.took(0.2, 20_000);
+  writes.recordWrite(0.2, 20_000);
   assert.equal(writes.allows(400), false);
-  writes.took(0.2, 400);
+  writes.recordWrite(0.2, 400);
   assert.equal(writes.allows(400), true);
 });
 

@@ -29,7 +29,7 @@ export class DirectWritePolicy {
   }
 
   /** Records the duration of a write. Must be called after every write, direct or not. */
-  took(durationMs: number, byteLength: number): void {
+  recordWrite(durationMs: number, byteLength: number): void {
     this.#wasLarge = byteLength > DIRECT_BYTES_MAX;
     if (this.#wasLarge) return;
     const step = durationMs < FAST_MS ? 1 : durationMs < STALL_MS ? -1 : -TRUST_MAX;

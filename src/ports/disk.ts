@@ -80,12 +80,12 @@ export interface Disk {
   /** Returns the size in bytes of the file system that holds `path`. */
   totalBytes(path: string): Promise<number>;
   /** Returns the free and total bytes synchronously, for writers that cannot await. */
-  spaceNow(path: string): { readonly freeBytes: number; readonly totalBytes: number };
+  spaceSync(path: string): { readonly freeBytes: number; readonly totalBytes: number };
   /**
    * Removes the "other" permission bits from a file or directory, like chmod o-rwx. Returns false
    * if none were set or the path does not exist. Rejects if this process may not change the mode.
    */
-  takeFromOthers(path: string): Promise<boolean>;
+  revokeWorldAccess(path: string): Promise<boolean>;
   /**
    * Locks the directory exclusively and returns a function that releases the lock. Throws LOCKED,
    * naming the holder, if the directory is in use. Stale locks of exited processes or worker

@@ -110,12 +110,12 @@ export class RealDisk implements Disk {
     return blocks * bsize;
   }
 
-  spaceNow(path: string): { readonly freeBytes: number; readonly totalBytes: number } {
+  spaceSync(path: string): { readonly freeBytes: number; readonly totalBytes: number } {
     const { bavail, blocks, bsize } = fs.statfsSync(path);
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   }
 
-  takeFromOthers(path: string): Promise<boolean> {
+  revokeWorldAccess(path: string): Promise<boolean> {
     return revokeWorldAccess(path);
   }
 
@@ -175,7 +175,7 @@ class RealFile implements DiskFile {
     if (this.#inFlight === 1 && direct.allows(length)) {
       writeAllNow(this.#descriptor, Buffer.concat(chunks, length), position);
     } else await writeAll(this.#descriptor, chunks, position);
-    direct.took(monotonicTime() - start, length);
+    direct.recordWrite(monotonicTime() - start, length);
   }
 
   async read(into: Uint8Array, position: number): Promise<number> {

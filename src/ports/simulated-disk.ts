@@ -173,7 +173,7 @@ export class SimulatedDisk implements Disk {
         if (isClosed) throw new CronosError("CLOSED", `File ${path} cannot write: it was closed`);
         const failure = this.enterNow("write", path);
         if (failure !== undefined) throw systemError(failure, "write", path);
-        const endMax = data.size + Math.max(0, this.roomBytes());
+        const endMax = data.size + Math.max(0, this.remainingCapacity());
         const fitting = Buffer.from(bytes.subarray(0, Math.max(0, endMax - position)));
         data.write(fitting, position);
         if (fitting.length < bytes.length) throw systemError("ENOSPC", "write", path);
@@ -261,12 +261,12 @@ export class SimulatedDisk implements Disk {
     return this.#capacity;
   }
 
-  spaceNow(path: string): { readonly freeBytes: number; readonly totalBytes: number } {
+  spaceSync(path: string): { readonly freeBytes: number; readonly totalBytes: number } {
     this.refuseIfStopped(undefined, path);
     return { freeBytes: Math.max(0, this.#capacity - this.usedBytes), totalBytes: this.#capacity };
   }
 
-  async takeFromOthers(path: string): Promise<boolean> {
+  async revokeWorldAccess(path: string): Promise<boolean> {
     await this.enter(undefined, path);
     return false;
   }
@@ -296,7 +296,7 @@ export class SimulatedDisk implements Disk {
     this.refuseIfStopped(operation, path);
     const code = operation === undefined ? undefined : this.#failures.get(operation)?.shift();
     if (operation !== undefined && isChange(operation)) this.#countChange();
-    await this.passTurns();
+    await this.yieldMicrotasks();
     if (code !== undefined) throw systemError(code, operation, path);
     this.refuseIfStopped(operation, path);
   }
@@ -325,13 +325,13 @@ export class SimulatedDisk implements Disk {
     return this.#random.below(2) === 0;
   }
 
-  async passTurns(): Promise<void> {
+  async yieldMicrotasks(): Promise<void> {
     for (let turns = 1 + this.#random.below(operationMicrotasksMax); turns > 0; turns--) {
       await Promise.resolve();
     }
   }
 
-  roomBytes(): number {
+  remainingCapacity(): number {
     return this.#capacity - this.usedBytes;
   }
 
@@ -399,10 +399,10 @@ class SimulatedFile implements DiskFile {
     // An injected failure hits either the write itself or only the sync that follows it.
     const isWritten = failure === undefined || (this.#durableWrites && this.#disk.flipCoin());
     const bytes = isWritten ? Buffer.concat(chunks) : Buffer.alloc(0);
-    const endMax = this.#data.size + Math.max(0, this.#disk.roomBytes());
+    const endMax = this.#data.size + Math.max(0, this.#disk.remainingCapacity());
     const fitting = bytes.subarray(0, Math.max(0, endMax - position));
     const change = this.#data.write(fitting, position);
-    await this.#disk.passTurns();
+    await this.#disk.yieldMicrotasks();
     this.#disk.refuseIfStopped("write", this.path);
     if (failure !== undefined) this.#disk.fail(this.#data, [change]);
     else if (this.#durableWrites) this.#data.settle(change);
@@ -421,7 +421,7 @@ class SimulatedFile implements DiskFile {
     this.#requireOpen("sync");
     const failure = this.#disk.enterNow("sync", this.path);
     const changes = this.#data.unsynced();
-    await this.#disk.passTurns();
+    await this.#disk.yieldMicrotasks();
     this.#disk.refuseIfStopped("sync", this.path);
     if (failure === undefined) {
       for (const change of changes) this.#data.settle(change);
@@ -440,9 +440,9 @@ class SimulatedFile implements DiskFile {
   async truncate(size: number): Promise<void> {
     this.#requireWritable("truncate");
     const failure = this.#disk.enterNow("truncate", this.path);
-    const isFull = size > this.#data.size + Math.max(0, this.#disk.roomBytes());
+    const isFull = size > this.#data.size + Math.max(0, this.#disk.remainingCapacity());
     if (failure === undefined && !isFull) this.#data.truncate(size);
-    await this.#disk.passTurns();
+    await this.#disk.yieldMicrotasks();
     this.#disk.refuseIfStopped("truncate", this.path);
     if (failure !== undefined) throw systemError(failure, "truncate", this.path);
     if (isFull) throw systemError("ENOSPC", "truncate", this.path);
@@ -450,7 +450,7 @@ class SimulatedFile implements DiskFile {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#disk.passTurns();
+    await this.#disk.yieldMicrotasks();
   }
 
   #requireOpen(operation: DiskOperation | "size"): void {

@@ -137,9 +137,9 @@ export class Clients {
   /** Counts a read from a RESP connection. `now` is monotonic. */
   received(bytes: number, now: number): void {
     const { counts } = this;
-    this.rate.look(now, counts.commands);
-    this.inputRate.look(now, counts.inputBytes);
-    this.outputRate.look(now, counts.outputBytes);
+    this.rate.update(now, counts.commands);
+    this.inputRate.update(now, counts.inputBytes);
+    this.outputRate.update(now, counts.outputBytes);
     counts.inputBytes += bytes;
     counts.reads++;
   }
@@ -182,13 +182,13 @@ export class Clients {
   }
 
   /** Whether a client's exclusive transaction is blocking all writes. */
-  get isHeld(): boolean {
+  get hasExclusiveTransaction(): boolean {
     return this.all.some(({ transaction }) => transaction?.holdsWrites === true);
   }
 
   /** The number of clients that are waiting for other clients. */
   get blockedCount(): number {
-    const { isHeld } = this;
+    const { hasExclusiveTransaction: isHeld } = this;
     return this.all.filter((client) => client.isBlocked(isHeld)).length;
   }
 }

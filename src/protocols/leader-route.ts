@@ -34,7 +34,7 @@ export interface LeaderRoute {
    * Refreshes the replicas of all shards before a stale read. Returns false if the leader must
    * serve it.
    */
-  showAll(): Promise<boolean>;
+  refreshAllShards(): Promise<boolean>;
   /**
    * Waits briefly for this node to catch up. Returns false if a reachable leader is still ahead.
    */

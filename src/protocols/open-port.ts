@@ -11,7 +11,7 @@ import type { ConnectionEndpoints, SuspendedClient } from "../cluster/node-strea
 /** A connection forwarded by another node. It reports the addresses of the original connection. */
 export interface RelayedConnection extends Duplex, ConnectionEndpoints {
   /** Must be called when a listener has accepted the connection. */
-  taken?(): void;
+  accept?(): void;
   /** Lets the leader hand the connection back at a handover. See NodeStream. */
   allowReturn?(): void;
   readonly returned?: SuspendedClient | undefined;

@@ -22,7 +22,7 @@ export class ServedSocket {
   /**
    * Whether a handover has begun. Reading has stopped, and suspend() must follow the last reply.
    */
-  isLeaving = false;
+  isHandingOver = false;
   readonly #socket: ClientSocket;
   readonly #events: SocketEvents;
   readonly #keeper: ConnectionHandover | undefined;
@@ -40,10 +40,10 @@ export class ServedSocket {
   }
 
   /** Starts the handover when the listener closes. Returns false if no listener will take over. */
-  beginLeaving(): boolean {
-    this.isLeaving = this.#keeper?.keeps(this.#socket) === true;
-    if (this.isLeaving) this.#socket.pause();
-    return this.isLeaving;
+  beginHandover(): boolean {
+    this.isHandingOver = this.#keeper?.keeps(this.#socket) === true;
+    if (this.isHandingOver) this.#socket.pause();
+    return this.isHandingOver;
   }
 
   /**

@@ -80,7 +80,7 @@ export class Certificate implements ListenerTls {
   }
 
   refused(client: string, reason: string): void {
-    this.#refusals.tell("tls", `TLS connection from ${client} refused: ${reason}`);
+    this.#refusals.warn("tls", `TLS connection from ${client} refused: ${reason}`);
   }
 
   close(): void {

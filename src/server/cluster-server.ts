@@ -259,7 +259,12 @@ export class ClusterServer {
         verify: async (after) => (await this.#node).verify(after),
         backups: this.#backups,
         notReady: () => this.#divergence() ?? this.#unfollowedShard(),
-        leader: (name) => this.#routes.to(name, { refresh, showAll, hasRows: !isEmpty }, isPartial),
+        leader: (name) =>
+          this.#routes.to(
+            name,
+            { refresh, refreshAllShards: showAll, hasRows: !isEmpty },
+            isPartial,
+          ),
         oldReads: () => copy?.oldReads,
       },
       openEngine: async (_, reports) => {
@@ -338,10 +343,10 @@ export class ClusterServer {
 
   #onContactChange(hasContact: boolean): void {
     this.#isCutOff = !hasContact;
-    this.#ports.letWait(hasContact);
+    this.#ports.setWaitingAllowed(hasContact);
     // Break the streams from other nodes, or closing listeners would wait for their unreachable
     // ends.
-    if (!hasContact) this.#opened?.streams.breakThose(() => true);
+    if (!hasContact) this.#opened?.streams.destroyMatching(() => true);
     const lost = "Node is cut off from the cluster: it refuses clients, so that they use another";
     this.#options.parts.log.warn({}, hasContact ? "Node is no longer cut off" : lost);
   }
@@ -352,7 +357,7 @@ export class ClusterServer {
       parts: { clock, log },
     } = this.#options;
     log.info({ node: config.engine.nodeId, role }, `Node is ${role}`);
-    this.#opened?.process?.roster.tell();
+    this.#opened?.process?.roster.sendHeartbeat();
     if (role !== "stopped" || this.#isStopping) return;
     // The local data is in an unknown state, so crash and let a new process recover it.
     clock.soon(() => {

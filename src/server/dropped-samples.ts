@@ -16,6 +16,6 @@ export function droppedSamplesReporter(parts: {
     parts.count(dropped);
     const place = `${senders[protocol]} to database ${JSON.stringify(database.slice(0, 100))}`;
     const what = reason === "request" ? "request refused" : `${count} dropped (${reason})`;
-    warnings.tell(`${protocol} ${reason}`, `${place}: ${what}: ${example}`);
+    warnings.warn(`${protocol} ${reason}`, `${place}: ${what}: ${example}`);
   };
 }

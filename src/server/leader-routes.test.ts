@@ -18,7 +18,7 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
     waitMs: leaderWaitMs(),
     refusal: () => own.refusal,
   });
-  const reading = { refresh: () => {}, showAll: async () => true, hasRows: true };
+  const reading = { refresh: () => {}, refreshAllShards: async () => true, hasRows: true };
   const route = routes.to("http", reading, () => false);
   const refused = assert.rejects(route.connect({}), /currently has no leader/);
   await clock.advance(16_000);

@@ -43,7 +43,7 @@ export class LeaderRoutes {
 
   to(
     port: ListenerName,
-    reading: Pick<LeaderRoute, "refresh" | "hasRows" | "showAll">,
+    reading: Pick<LeaderRoute, "refresh" | "hasRows" | "refreshAllShards">,
     isPartial: () => boolean,
   ): LeaderRoute {
     const cluster = this.#cluster;
@@ -67,7 +67,7 @@ export class LeaderRoutes {
       if (node.leader !== undefined) {
         this.#watch(node);
         const stream = node.streams.open(node.leader, { port, ends });
-        if (await stream.isTaken) return stream;
+        if (await stream.isAccepted) return stream;
         if (node.leader !== undefined && node.leader !== stream.node) continue;
       }
       const refusal = node.leader === undefined ? this.#refusal() : undefined;
@@ -85,7 +85,7 @@ export class LeaderRoutes {
     this.#clock.after(POLL_MS, () => {
       this.#isWatching = false;
       const { leader, streams } = node;
-      streams.breakThose((stream) => stream.isOurs && stream.node !== leader);
+      streams.destroyMatching((stream) => stream.isOurs && stream.node !== leader);
       if (streams.size > 0) this.#watch(node);
     });
   }

@@ -139,7 +139,7 @@ export function respServerOptions(context: CommandContext): Omit<RespServerOptio
     clock,
     clients,
     limits: engine.limits,
-    onAnswered: (durationMs, count) => metrics?.respAnswered(durationMs, count),
+    onAnswered: (durationMs, count) => metrics?.recordRespLatency(durationMs, count),
     nodeName: config.engine.nodeId,
     documentForm: () => context.configNow().respDocuments,
     memoryBytes: () => process.memoryUsage.rss(),
@@ -159,7 +159,7 @@ async function loadCommands(context: ListenContext): Promise<ConnectionlessComma
 async function startMongo(address: ListenAddress, context: ListenContext): Promise<Listener> {
   const { metrics, clients } = context;
   metrics.observeMongo(() => clients.countOf("mongo"));
-  const onAnswered = (durationMs: number): void => metrics.mongoAnswered(durationMs);
+  const onAnswered = (durationMs: number): void => metrics.recordMongoLatency(durationMs);
   return started(await listenForMongo(address, { ...context, onAnswered }));
 }
 

@@ -60,9 +60,9 @@ test("connections do not wait at a node that is cut off", async () => {
   const during = relayed();
   const after = relayed();
   ports.acceptRelayed("http", before);
-  ports.letWait(false);
+  ports.setWaitingAllowed(false);
   ports.acceptRelayed("http", during);
-  ports.letWait(true);
+  ports.setWaitingAllowed(true);
   ports.acceptRelayed("http", after);
   assert.deepEqual([before.destroyed, during.destroyed, after.destroyed], [true, true, false]);
   await ports.close();

@@ -92,7 +92,7 @@ export class NodePorts {
         const { isOn, isStaying } = this.handover();
         return isOn && (socket instanceof NodeStream ? socket.isReturnable : isStaying);
       },
-      keep: async (each) => (each instanceof NodeStream ? each.giveBack() : port.take(each)),
+      keep: async (each) => (each instanceof NodeStream ? each.returnClient() : port.take(each)),
     };
     const open: OpenPort = async (_address, acceptor) => port.serve(acceptor, leads);
     return Object.assign(open, { keeper });
@@ -106,8 +106,8 @@ export class NodePorts {
   }
 
   /** Sets whether connections may wait for a Server. If not, they are closed immediately. */
-  letWait(mayWait: boolean): void {
-    for (const port of this.#ports.values()) port.letWait(mayWait);
+  setWaitingAllowed(mayWait: boolean): void {
+    for (const port of this.#ports.values()) port.setWaitingAllowed(mayWait);
   }
 
   /** Stops accepting connections, and resolves when all connections have closed. */
@@ -171,7 +171,7 @@ class NodePort {
   acceptRelayed(connection: RelayedConnection): void {
     const take = (acceptor: Acceptor): void => {
       if (connection.destroyed) return;
-      connection.taken?.();
+      connection.accept?.();
       acceptor.acceptRelayed(connection);
     };
     if (this.#serving?.leads === true) {
@@ -185,7 +185,7 @@ class NodePort {
     });
   }
 
-  letWait(mayWait: boolean): void {
+  setWaitingAllowed(mayWait: boolean): void {
     this.#mayWait = mayWait;
     if (mayWait) return;
     for (const waiting of this.#waiting) waiting.refuse();
@@ -194,7 +194,7 @@ class NodePort {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.letWait(false);
+    this.setWaitingAllowed(false);
     await this.#opened?.close();
   }
 

@@ -141,6 +141,6 @@ test("applyPasswordSettings(): the password cannot be emptied where other machin
 test("applyPasswordSettings(): a stored password persists, unless the settings override it", async () => {
   const { start } = await setUp();
   await (await start(password)).users.setDefaultPassword("new");
-  assert.equal(await (await start(password)).users.hasOnly("default", "pw"), true);
-  assert.equal(await (await start()).users.hasOnly("default", "new"), true);
+  assert.equal(await (await start(password)).users.hasOnlyPassword("default", "pw"), true);
+  assert.equal(await (await start()).users.hasOnlyPassword("default", "new"), true);
 });

@@ -49,7 +49,7 @@ export async function applyPasswordSettings(
     stopWarning?.();
     users.requirePassword(toBinaryString(password));
     // Rehashing can run in the background, because it changes only how the password is displayed.
-    users.renewPasswords(defaultUser).catch(() => undefined);
+    users.rehashPasswords(defaultUser).catch(() => undefined);
     stopWarning = warnOfChangedPassword(users, toBinaryString(password), warn);
   };
   if (respPassword !== undefined) {
@@ -121,7 +121,7 @@ function recordHadPassword(users: Users, { respPassword }: ServerConfig): Promis
 /** Warns if the settings override a password from ACL SETUSER or `cronosdb reset-password`. */
 async function warnOfStoredPassword(users: Users, password: string, warn: Warn): Promise<void> {
   const { passwords } = users.default.access.state;
-  if (passwords.length === 0 || (await users.hasOnly(defaultUser, password))) return;
+  if (passwords.length === 0 || (await users.hasOnlyPassword(defaultUser, password))) return;
   warn(
     "The password of the user default is the one in the settings (CRONOS_REQUIREPASS), not the " +
       "different one stored in the database. To use the stored one, remove the setting",
@@ -135,7 +135,7 @@ function warnOfChangedPassword(users: Users, password: string, warn: Warn): () =
   return users.onChange(({ account, before }) => {
     if (account !== users.default || !passwordsDiffer(before, account.access.state)) return;
     const check = async (): Promise<void> => {
-      if (await users.hasOnly(defaultUser, password)) return;
+      if (await users.hasOnlyPassword(defaultUser, password)) return;
       warn(
         "The password of the user default was changed, but the settings have another one, which " +
           "is valid again after a restart: change CRONOS_REQUIREPASS, too",

@@ -15,7 +15,7 @@ export function reportRefusedLogins(users: Users, parts: RefusedLoginParts): voi
   users.denials.onEntry(({ reason, user, client }) => {
     if (reason !== "auth") return;
     parts.metrics.count("loginsRefused");
-    warnings.tell("login", `Login from ${client} refused: ${reasonOf(users, user)}`);
+    warnings.warn("login", `Login from ${client} refused: ${reasonOf(users, user)}`);
   });
 }
 

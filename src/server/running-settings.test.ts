@@ -37,7 +37,7 @@ test("reload() applies reloadable settings, and reports the others until they ar
     ],
     needRestart: ["segment-size"],
   });
-  assert.deepEqual(settings.given, { "query-timeout": "1m", "query-max-memory": "1GB" });
+  assert.deepEqual(settings.nonDefault, { "query-timeout": "1m", "query-max-memory": "1GB" });
   assert.deepEqual(reload(next), { changed: [], needRestart: ["segment-size"] });
   assert.deepEqual(reload({ ...next, "segment-size": "512MB" }).needRestart, []);
   assert.deepEqual(told, [settings.config]);
@@ -84,8 +84,8 @@ test("RunningSettings shows no password", () => {
   const { settings, reload, logged } = running({ ...first, requirepass: "secret" });
   const answer = reload({ ...first, requirepass: "secret too" });
   assert.equal(answer.changed.length, 1);
-  assert.equal(settings.given["cluster"], "a:4222,tls://b:4222");
-  assert.doesNotMatch(JSON.stringify([answer, settings.given, logged]), /secret/);
+  assert.equal(settings.nonDefault["cluster"], "a:4222,tls://b:4222");
+  assert.doesNotMatch(JSON.stringify([answer, settings.nonDefault, logged]), /secret/);
 });
 
 test("the output of settingText() parses to the same value", () => {

@@ -51,7 +51,7 @@ export class RunningSettings {
   }
 
   /** The settings that differ from their defaults, with secrets redacted. */
-  get given(): Readonly<Record<string, string>> {
+  get nonDefault(): Readonly<Record<string, string>> {
     const names = differing(this.#defaults, this.#values);
     return Object.fromEntries(names.map((name) => [name, redactedSettingText(name, this.#values)]));
   }

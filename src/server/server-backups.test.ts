@@ -23,8 +23,8 @@ test("ServerBackups makes backups on request and on schedule, and then verifies 
       onRead();
       return true;
     };
-    backups.opened({ databaseId: () => "a1", readAllRows });
-    backups.follow({ directory, intervalMs: 3_600_000, keep: 1 });
+    backups.setDatabase({ databaseId: () => "a1", readAllRows });
+    backups.setSchedule({ directory, intervalMs: 3_600_000, keep: 1 });
   });
   await backups.stop();
   await db.close();

@@ -65,12 +65,12 @@ export class ServerBackups {
   };
 
   /** Sets the open database. A cluster node calls this again after each role change. */
-  opened(database: Database): void {
+  setDatabase(database: Database): void {
     this.#database = database;
   }
 
   /** Sets or disables the backup schedule. An unchanged schedule has no effect. */
-  follow(schedule: BackupSchedule | undefined): void {
+  setSchedule(schedule: BackupSchedule | undefined): void {
     if (this.#isStopped || isDeepStrictEqual(schedule, this.#schedule)) return;
     this.#schedule = schedule;
     if (schedule !== undefined && isInsideDirectory(schedule.directory, this.#dataDir)) {

@@ -274,7 +274,7 @@ export class Server {
     }
     reportRefusedLogins(engine.users, { metrics, clock: parts.clock, warn });
     if (parts.node?.leader === undefined) engine.limits?.start();
-    metrics.observeLimits(() => engine.limits?.figures() ?? []);
+    metrics.observeLimits(() => engine.limits?.statistics() ?? []);
     if (config.requiresAuth) engine.seriesAccess?.requireCredentials();
     const server = new Server(config, parts, { engine, metrics, protection });
     try {
@@ -398,7 +398,7 @@ export class Server {
         const config = this.#config;
         const listeners = this.#listeners;
         const others = (await this.#shards?.others()) ?? [];
-        const state = { eventLoopDelay: this.#delay.recent, settings: settings?.given ?? {} };
+        const state = { eventLoopDelay: this.#delay.recent, settings: settings?.nonDefault ?? {} };
         const logSync = this.#logSyncs.percentiles;
         const backups = this.#backups.counts;
         const damagedReads = this.#metrics.countOf("damagedReads");
@@ -422,7 +422,7 @@ export class Server {
     if (isJoining) return;
     const { admin } = this.#engine;
     const isReady = (): boolean => this.#state === "ready";
-    this.#backups.opened({
+    this.#backups.setDatabase({
       databaseId: () => (isReady() ? admin?.databaseId() : undefined),
       readAllRows: async (isWanted) => {
         const goesOn = (): boolean => isReady() && isWanted();
@@ -430,7 +430,7 @@ export class Server {
         return this.#shards?.readOtherRows?.(goesOn) ?? true;
       },
     });
-    this.#backups.follow(this.#config.backups);
+    this.#backups.setSchedule(this.#config.backups);
   }
 
   #notReady(): string | undefined {

@@ -19,9 +19,9 @@ test("CommitHistory: a reader conflicts with newer operations only", () => {
   const history = new CommitHistory();
   assert.equal(history.active, false);
   const old = history.open(4);
-  history.noting(5).put("a", Buffer.of());
-  history.noting(6).delete("b");
-  history.noting(7).deleteRange("c", "e");
+  history.sinkFor(5).put("a", Buffer.of());
+  history.sinkFor(6).delete("b");
+  history.sinkFor(7).deleteRange("c", "e");
   const young = history.open(6);
   assert.deepEqual(old.conflict(reads("x", "a")), { key: "a" });
   assert.deepEqual(old.conflict(reads("b")), { key: "b" });
@@ -44,7 +44,7 @@ test("CommitHistory over its size limit: a reader that began before the retained
   const write = (count: number) => {
     for (let k = 0; k < count; k++) {
       version++;
-      history.noting(version).put(`key ${version}`, Buffer.of());
+      history.sinkFor(version).put(`key ${version}`, Buffer.of());
     }
   };
   write(100);
@@ -87,7 +87,7 @@ test("CommitHistory reports exactly the keys that were written since a reader be
       const readers = writes.map((_, seen) => history.open(seen));
       const versions = new Map<Key, number>(universe.map((key) => [key, 0]));
       for (const [at, write] of writes.entries()) {
-        const sink = history.noting(at + 1);
+        const sink = history.sinkFor(at + 1);
         const { start, end } = write.range;
         if (write.isRange) sink.deleteRange(start, end);
         else sink.put(start, Buffer.of());

@@ -92,7 +92,7 @@ export class CommitHistory implements WriteSink {
   /**
    * Returns a sink that records the writes of operation `version`. It is valid until the next call.
    */
-  noting(version: number): WriteSink {
+  sinkFor(version: number): WriteSink {
     if (this.#newer.bytes > this.#bytesMax / 2) {
       this.#floor = this.#older.newestVersion;
       this.#older = this.#newer;

@@ -138,7 +138,7 @@ export class DiskReserve {
   }
 
   /** Returns the running measurement if the write budget is spent. Writers must wait for it. */
-  room(): Promise<void> | undefined {
+  backpressure(): Promise<void> | undefined {
     return this.#budgetBytes < 0 ? this.#checking : undefined;
   }
 
@@ -148,7 +148,7 @@ export class DiskReserve {
     this.#loggedBytes += bytes;
     this.#hasWritten = true;
     const isOld = this.#options.clock.monotonic() - this.#checkedAt > CHECK_INTERVAL_MS;
-    if (this.#budgetBytes < 0 || isOld) void this.look();
+    if (this.#budgetBytes < 0 || isOld) void this.check();
   }
 
   /**
@@ -162,7 +162,7 @@ export class DiskReserve {
   }
 
   /** Works like hasSpaceForRows(), but first aborts snapshots if that frees enough space. */
-  async hasRoom(rowBytes: number): Promise<boolean> {
+  async hasSpace(rowBytes: number): Promise<boolean> {
     for (;;) {
       const missing = await missingForRows(this.#options, rowBytes);
       if (missing <= 0) return true;
@@ -186,7 +186,7 @@ export class DiskReserve {
   /**
    * Measures the free space and updates `cause`. If space is low, it flushes and measures again.
    */
-  look(): Promise<void> {
+  check(): Promise<void> {
     this.#checking ??= this.#check().finally(() => {
       this.#checking = undefined;
       if (this.#cause !== undefined) this.#scheduleCheck();
@@ -210,7 +210,7 @@ export class DiskReserve {
       this.#logHeldBytesMax = isLittle ? room.reserveBytes / 2 : undefined;
       const isWanted = this.#hasWritten && (isLittle || this.#cause !== undefined);
       if (isWanted) await moveOn();
-      if (isWanted && (await this.hasRoom(memoryBytes())) && !this.#closed) {
+      if (isWanted && (await this.hasSpace(memoryBytes())) && !this.#closed) {
         this.#hasWritten = false;
         // The flusher reports a failure and retries by itself.
         await flush().catch(() => {});
@@ -252,7 +252,7 @@ export class DiskReserve {
    */
   #abortLargestSnapshot(missingBytes: number): boolean {
     const { snapshots } = this.#options;
-    return snapshots.stats.pinnedBytes >= missingBytes && snapshots.endLargest(almostFull);
+    return snapshots.stats.pinnedBytes >= missingBytes && snapshots.abortLargest(almostFull);
   }
 
   #applyMeasurement(room: SpaceMeasurement): void {
@@ -294,6 +294,6 @@ export class DiskReserve {
   #scheduleCheck(): void {
     this.#timer?.cancel();
     if (this.#closed) return;
-    this.#timer = this.#options.clock.after(FULL_CHECK_INTERVAL_MS, () => void this.look());
+    this.#timer = this.#options.clock.after(FULL_CHECK_INTERVAL_MS, () => void this.check());
   }
 }

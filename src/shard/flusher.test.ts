@@ -190,7 +190,7 @@ test("Shard: writers wait for one memtable to be flushed, not for all", async ()
   storage.faults = { beforeSlice: () => new Promise((resolve) => slices.push(resolve)) };
   await put(parts, "a", 200);
   await put(parts, "b", 200);
-  const room = shard.room() ?? assert.fail("two memtables are waiting");
+  const room = shard.backpressure() ?? assert.fail("two memtables are waiting");
   slices.shift()?.();
   await room;
   assert.equal(storage.appliedIndex, 1);

@@ -15,7 +15,7 @@ const memtableBytesMax = 2_000;
 
 async function catchUp(follower: Follower, log: MemoryLog): Promise<void> {
   for await (const record of log.read(logIndex(follower.index + 1))) {
-    await follower.room();
+    await follower.backpressure();
     follower.apply(record);
   }
 }

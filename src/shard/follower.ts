@@ -72,7 +72,7 @@ export class Follower {
     return store.snapshot(store.mark());
   }
 
-  /** Applies the next record. The caller must wait for room() first. */
+  /** Applies the next record. The caller must wait for backpressure() first. */
   apply(record: LogRecord): void {
     const { replica } = this.#options;
     const { store, freezeRule } = replica;
@@ -91,7 +91,7 @@ export class Follower {
   }
 
   /** Returns a promise to await before the next record if flushing cannot keep up. */
-  room(): Promise<void> | undefined {
+  backpressure(): Promise<void> | undefined {
     return this.#hasCapacity ? undefined : this.#waitForCapacity();
   }
 

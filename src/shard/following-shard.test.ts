@@ -19,7 +19,7 @@ test("FollowerShard serves the same state until it is refreshed, even across flu
       for (let row = 0; row < 50; row++) tx.put(`k${row}`, bytes(value));
     });
     for await (const record of log.read(logIndex(follower.index + 1))) {
-      await follower.room();
+      await follower.backpressure();
       follower.apply(record);
     }
   };

@@ -139,7 +139,7 @@ export class FollowerShard extends Shard {
     return this.run(operation);
   }
 
-  override room(): undefined {
+  override backpressure(): undefined {
     return undefined;
   }
 

@@ -87,9 +87,9 @@ test("GroupCommit seals large batches up to inFlightMax, then applies backpressu
     await nextTick();
   }
   assert.equal(shard.stats.inFlight, log.inFlightMax);
-  assert.equal(shard.room(), undefined);
+  assert.equal(shard.backpressure(), undefined);
   put(parts, "g", 31 * MiB);
-  const room = shard.room();
+  const room = shard.backpressure();
   assert.ok(room, "an open batch of more than half a record waits for the log");
   assert.throws(() => put(parts, "h"), hasCode("OVERLOADED"));
   const executed = shard.execute((tx) => tx.put("h", bytes("1")));

@@ -121,12 +121,12 @@ export class GroupCommit {
   }
 
   /** Returns a promise to await before the next operation if the log cannot keep up. */
-  room(): Promise<void> | undefined {
+  backpressure(): Promise<void> | undefined {
     return this.#hasCapacity(SEALED_SOFT_MAX) ? undefined : this.#waitForCapacity();
   }
 
   /** Ensures that one more operation fits into the open batch, or throws OVERLOADED. */
-  makeRoom(): void {
+  ensureCapacity(): void {
     if (!this.#hasCapacity(SEALED_MAX)) {
       throw new CronosError(
         "OVERLOADED",
@@ -152,7 +152,7 @@ export class GroupCommit {
   }
 
   /** Adds the wait for the newest pending batch to the trace of `span`. */
-  showWait(span: WaitingSpan): void {
+  traceWait(span: WaitingSpan): void {
     const { newest } = this;
     if (newest !== undefined) (newest.spans ??= new BatchSpans()).add(span);
   }

@@ -52,7 +52,7 @@ async function open(...pinned: number[]) {
 test("HeldSnapshots aborts snapshots that pin too much, largest first", async () => {
   const { held, views, snapshots, ended } = await open(90, 130, 0, 101);
   assert.deepEqual(held.stats, { ageMs: 4500, pinnedBytes: 130 * 2 ** 20 });
-  held.endTooLarge();
+  held.abortTooLarge();
   assert.deepEqual(
     views.map(({ isReleased }) => isReleased),
     [false, true, false, true],
@@ -80,8 +80,8 @@ test("HeldSnapshots notifies a transaction, and never aborts a snapshot that pin
   const told: CronosError[] = [];
   const view = new FakeSnapshot(1);
   held.hold(view, (why) => told.push(why));
-  assert.equal(held.endLargest(", which is almost full"), true);
-  assert.equal(held.endLargest(", which is almost full"), false);
+  assert.equal(held.abortLargest(", which is almost full"), true);
+  assert.equal(held.abortLargest(", which is almost full"), false);
   assert.deepEqual(
     told.map(({ code, message }) => [code, message]),
     [
@@ -104,7 +104,7 @@ test("HeldSnapshots: an unfinished scan is closed with its snapshot, and then th
   const done = [...(snapshots[0]?.range("", undefined) ?? [])];
   assert.equal(done.length, 4);
   assert.equal(views[0]?.openScans, 1);
-  held.endLargest("");
+  held.abortLargest("");
   assert.throws(() => scan.next(), hasCode("OVERLOADED"), "rows must not be missing in silence");
   assert.equal(other.next().value?.[0], "b");
   snapshots[1]?.release();

@@ -70,16 +70,16 @@ export class HeldSnapshots {
   }
 
   /** Aborts the snapshots that pin more than the limit. Call this during a flush. */
-  endTooLarge(): void {
+  abortTooLarge(): void {
     const { pinnedBytesMax = PINNED_BYTES_MAX } = this.#options;
-    while (this.stats.pinnedBytes > pinnedBytesMax) this.endLargest("");
+    while (this.stats.pinnedBytes > pinnedBytesMax) this.abortLargest("");
   }
 
   /**
    * Aborts the snapshot that pins the most, or returns false if none pins anything. `state`
    * describes the disk in the error message.
    */
-  endLargest(state: string): boolean {
+  abortLargest(state: string): boolean {
     const largest = this.#largest();
     if (largest === undefined) return false;
     const why = this.#abortError(largest, state);

@@ -36,7 +36,7 @@ export interface InteractiveHost extends TransactionReadsHost {
   readonly writtenBytesMax: number;
   readonly execute: CommitRunner;
   /** Returns the position in the log that the running operation's writes will have. */
-  place(): CommitPosition;
+  commitPosition(): CommitPosition;
   /** Called once, when the transaction has ended. */
   ended(): void;
 }

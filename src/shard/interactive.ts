@@ -131,18 +131,18 @@ export class InteractiveTransaction implements Transaction {
    * The newest record that the snapshot fully includes. Reading this property pins the snapshot.
    */
   get readVersion(): LogIndex {
-    this.#reads.stay();
-    return this.#reads.seen.version;
+    this.#reads.pin();
+    return this.#reads.snapshot.version;
   }
 
   /**
    * The writes in the snapshot that were not durable when it was taken. commit() waits for them.
    */
   get pending(): PendingWrites | undefined {
-    return this.#reads.seen.pending;
+    return this.#reads.snapshot.pending;
   }
 
-  get snapshot(): Pick<TransactionReads, "renew" | "extend" | "stay"> {
+  get snapshot(): Pick<TransactionReads, "renew" | "extend" | "pin"> {
     return this.#reads;
   }
 
@@ -160,8 +160,8 @@ export class InteractiveTransaction implements Transaction {
   }
 
   /** The retry that this commit must wait for. It is undefined if the commit would fail anyway. */
-  get turnInTheWay(): RetryPriority | undefined {
-    const turn = this.#host.turns.inTheWay(() => this.#written(), this.#priority);
+  get blockingRetry(): RetryPriority | undefined {
+    const turn = this.#host.turns.findBlocking(() => this.#written(), this.#priority);
     return turn === undefined || this.#reads.hasConflict ? undefined : turn;
   }
 
@@ -174,16 +174,16 @@ export class InteractiveTransaction implements Transaction {
    * Sends the read set to `reads`, and the writes to `writes`. Writes of atCommit() are not
    * included.
    */
-  showRows(reads: WriteSink, writes: WriteSink): void {
+  reportRows(reads: WriteSink, writes: WriteSink): void {
     this.#use();
-    this.#reads.show(reads);
+    this.#reads.reportTo(reads);
     this.#rows.reportWrites(writes);
   }
 
   /** Returns whether the row is absent from the snapshot, without recording a read. */
   lacks(key: Key): boolean {
     this.#use();
-    return this.#reads.seen.view.get(key) === undefined;
+    return this.#reads.snapshot.view.get(key) === undefined;
   }
 
   get(key: Key): Uint8Array | undefined {
@@ -198,7 +198,7 @@ export class InteractiveTransaction implements Transaction {
 
   /** Returns whether another transaction has written the row since this transaction's snapshot. */
   isOutdated(key: Key): boolean {
-    return typeof this.#reads.seen.conflict({ keys: [key], ranges: [] }) === "object";
+    return typeof this.#reads.snapshot.conflict({ keys: [key], ranges: [] }) === "object";
   }
 
   checkRow(key: Key): void {
@@ -350,7 +350,7 @@ export class InteractiveTransaction implements Transaction {
   async commit(through?: CommitRunner): Promise<CommitPosition | undefined> {
     this.#use();
     this.#ended = transactionEndedErrors.committed;
-    this.#reads.stay();
+    this.#reads.pin();
     if (!this.hasWrites && through === undefined) {
       const { pending } = this;
       this.#release();
@@ -362,7 +362,7 @@ export class InteractiveTransaction implements Transaction {
     try {
       if (this.#reads.isTooOld) await this.#reads.catchUp();
       for (let left = through === undefined ? PRIORITIES_AWAITED_MAX : 0; left > 0; left--) {
-        const turn = this.turnInTheWay;
+        const turn = this.blockingRetry;
         if (turn === undefined) break;
         await turn.ended;
       }
@@ -372,11 +372,11 @@ export class InteractiveTransaction implements Transaction {
           this.#priority?.end();
         });
         this.#apply(tx);
-        return this.#host.place();
+        return this.#host.commitPosition();
       });
     } catch (error) {
       if (isCronosError(error, "CONFLICT")) {
-        this.#failed = { reads: this.#reads.area(), writes: this.#written() };
+        this.#failed = { reads: this.#reads.toKeySet(), writes: this.#written() };
         const { key } = error.details;
         this.hasReadConflict = typeof key === "string" && !this.#rows.isWritten(key);
       }
@@ -391,8 +391,8 @@ export class InteractiveTransaction implements Transaction {
    * Moves to a snapshot of the newest state if the current snapshot is at least `leastAgeMs` old
    * and nothing that was read has changed. The transaction stays usable in the meantime.
    */
-  moveOn(leastAgeMs: number): Promise<void> {
-    return this.#reads.moveOn(leastAgeMs);
+  advanceSnapshot(leastAgeMs: number): Promise<void> {
+    return this.#reads.advanceSnapshot(leastAgeMs);
   }
 
   /** Discards the writes. Does nothing if the transaction has already ended. */
@@ -423,7 +423,7 @@ export class InteractiveTransaction implements Transaction {
   #apply(tx: Transaction): void {
     this.#reads.check();
     for (const check of this.#hooks.checks) check(tx);
-    this.#reads.mend(tx);
+    this.#reads.applyCorrections(tx);
     this.#rows.applyTo(tx);
     this.#hooks.applyTo(tx);
   }
@@ -437,7 +437,7 @@ export class InteractiveTransaction implements Transaction {
   #use(): void {
     if (this.#ended !== undefined) throw this.#ended;
     this.#idle.reset();
-    if (this.#priority !== undefined) this.#host.turns.used(this.#priority);
+    if (this.#priority !== undefined) this.#host.turns.markUsed(this.#priority);
   }
 
   #release(): void {

@@ -79,7 +79,7 @@ function scanOf(transaction: InteractiveTransaction) {
 }
 
 for (const { name, use, written = [], ageMs = 2000, sees } of cases) {
-  test(`OpenTransactions.moveOn(): a transaction that ${name} sees the ${sees} value`, async () => {
+  test(`OpenTransactions.advanceSnapshots(): a transaction that ${name} sees the ${sees} value`, async () => {
     const parts = await open();
     const transaction = parts.shard.begin();
     use(transaction);
@@ -105,7 +105,7 @@ async function inTheMiddle(parts: TestShard): Promise<InteractiveTransaction> {
   return transaction;
 }
 
-test("OpenTransactions.moveOn(): reads made during the comparison are compared too", async () => {
+test("OpenTransactions.advanceSnapshots(): reads made during the comparison are compared too", async () => {
   for (const [key, sees] of [
     ["d", "new"],
     ["b", "old"],
@@ -120,7 +120,7 @@ test("OpenTransactions.moveOn(): reads made during the comparison are compared t
   }
 });
 
-test("OpenTransactions.moveOn(): the transaction may end meanwhile", async () => {
+test("OpenTransactions.advanceSnapshots(): the transaction may end meanwhile", async () => {
   const ends: readonly ((tx: InteractiveTransaction) => unknown)[] = [
     (tx) => tx.rollback(),
     (tx) => tx.commit(),
@@ -137,7 +137,7 @@ test("OpenTransactions.moveOn(): the transaction may end meanwhile", async () =>
   }
 });
 
-test("OpenTransactions.moveOn(): deferred merges are recomputed", async () => {
+test("OpenTransactions.advanceSnapshots(): deferred merges are recomputed", async () => {
   const parts = await open();
   const transaction = parts.shard.begin();
   const seen: string[] = [];

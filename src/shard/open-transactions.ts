@@ -75,9 +75,9 @@ export class OpenTransactions {
         turns,
         now: now(),
         tip: store.tip,
-        see: (onEnd) => this.#takeSnapshot(onEnd),
+        takeSnapshot: (onEnd) => this.#takeSnapshot(onEnd),
         writtenBytesMax: commits.operationBytesMax,
-        place: () => ({ version: commits.nextIndex, stamp: this.#host.stamp() }),
+        commitPosition: () => ({ version: commits.nextIndex, stamp: this.#host.stamp() }),
         execute: (operation) => execute(operation, options.turn),
         checkOpen,
         ended: () => this.#open.delete(transaction),
@@ -101,7 +101,7 @@ export class OpenTransactions {
   }
 
   /** Moves the transactions to the newest state where possible, one after another. */
-  moveOn(leastAgeMs = ADVANCE_AFTER_MS): Promise<void> {
+  advanceSnapshots(leastAgeMs = ADVANCE_AFTER_MS): Promise<void> {
     this.#moving ??= this.#moveAll(leastAgeMs).finally(() => {
       this.#moving = undefined;
     });
@@ -111,7 +111,7 @@ export class OpenTransactions {
   async #moveAll(leastAgeMs: number): Promise<void> {
     for (const transaction of this.#open) {
       // A read error will reach the transaction through its own reads. The next flush tries again.
-      await transaction.moveOn(leastAgeMs).catch(() => {});
+      await transaction.advanceSnapshot(leastAgeMs).catch(() => {});
     }
   }
 

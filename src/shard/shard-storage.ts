@@ -67,10 +67,10 @@ export class ShardStorage {
       ...options,
       store,
       durableIndex: () => this.#durableIndex,
-      hasRoom: async (rowBytes) => (await this.disk?.hasRoom(rowBytes)) ?? true,
+      hasRoom: async (rowBytes) => (await this.disk?.hasSpace(rowBytes)) ?? true,
       heldBytesMax: () => this.disk?.logHeldBytesMax,
       onProgress: () => {
-        snapshots.endTooLarge();
+        snapshots.abortTooLarge();
         this.disk?.keepReserve();
       },
       onFlush: (durationMs) => {

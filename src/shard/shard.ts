@@ -56,7 +56,7 @@ const mustWrite = { mayRead: false };
 
 export class Shard {
   /** Decides which of several conflicting transactions goes first. */
-  readonly turns: RetryPriorities;
+  readonly retryPriorities: RetryPriorities;
   readonly longWrites: LongWrites;
   readonly stamps: CommitStamps;
   readonly watched = new WatchedRows();
@@ -65,7 +65,7 @@ export class Shard {
    * operation.
    */
   guard: ((operation: Operation) => void) | undefined;
-  spread: CrossShardHooks | undefined;
+  crossShard: CrossShardHooks | undefined;
   readonly #leadership: Leadership | undefined;
   readonly #clock: Clock;
   readonly #store: Store;
@@ -83,13 +83,13 @@ export class Shard {
     const { store } = replica;
     this.#leadership = options.leadership;
     this.#clock = clock;
-    this.turns = new RetryPriorities(clock);
+    this.retryPriorities = new RetryPriorities(clock);
     this.longWrites = new LongWrites(clock);
     this.#store = store;
     this.#lastTime = log.headTime;
     this.#storage = new ShardStorage(options, replica, {
       flush: () => this.flush(),
-      advanceSnapshots: (leastAgeMs) => this.#transactions.moveOn(leastAgeMs),
+      advanceSnapshots: (leastAgeMs) => this.#transactions.advanceSnapshots(leastAgeMs),
       onCauseChange: () => this.#status.report(),
     });
     this.#status = new ShardStatus(options, this.#storage);
@@ -114,13 +114,13 @@ export class Shard {
       stamp: this.stamps.next,
       snapshots: this.#storage.snapshots,
       clock: this.#clock,
-      turns: this.turns,
+      turns: this.retryPriorities,
       now: () => this.now,
       checkOpen: () => this.#status.checkOpen(),
       execute: (operation, turn) => {
-        const isExclusive = turn !== undefined && turn === this.turns.exclusive;
+        const isExclusive = turn !== undefined && turn === this.retryPriorities.exclusive;
         return this.#executeAfter(
-          isExclusive ? this.#storageBackpressure() : this.room(),
+          isExclusive ? this.#storageBackpressure() : this.backpressure(),
           operation,
         );
       },
@@ -135,7 +135,7 @@ export class Shard {
     const replica = options.replica ?? openReplica(options.base, options.memtableBytesMax);
     await replay(options.log, replica, (rowBytes) => hasSpaceForRows(options, rowBytes));
     const shard = new Shard(options, replica);
-    await shard.#storage.disk?.look();
+    await shard.#storage.disk?.check();
     return shard;
   }
 
@@ -225,23 +225,23 @@ export class Shard {
     if (isReadOnly && !(mayRead && this.#status.canRunReads)) this.#status.refuse();
     const isFull = this.#storage.isDiskFull;
     this.#storage.checkMemory();
-    this.#commits.makeRoom();
+    this.#commits.ensureCapacity();
     tx.begin(this.#commits.open.arena, this.now);
     let result: T;
     try {
       result = operation(tx);
       tx.checkEnd();
       if (isReadOnly ? tx.hasWrites : isFull && !tx.freesSpace) this.#status.refuse();
-      this.spread?.check(tx);
+      this.crossShard?.check(tx);
       this.guard?.(tx);
     } catch (error) {
       tx.undo();
       throw error;
     }
     const { history } = this.#transactions;
-    if (history.active) tx.peek(history.noting(this.written + 1));
+    if (history.active) tx.peek(history.sinkFor(this.written + 1));
     if (this.watched.active) tx.peek(this.watched);
-    const copy = this.spread?.copying(tx);
+    const copy = this.crossShard?.copying(tx);
     if (copy !== undefined) (this.#commits.open.copies ??= new Set()).add(copy);
     const wrote = tx.finish(this.#store);
     const applied = tx.takeAppliedHooks();
@@ -250,7 +250,7 @@ export class Shard {
       this.#commits.open.addHooks(durable);
       this.#commits.wrote();
     }
-    this.showWait(recordingSpan());
+    this.traceWait(recordingSpan());
     for (const hook of applied) hook();
     if (!wrote) this.#whenTipDurable(durable);
     return result;
@@ -262,7 +262,7 @@ export class Shard {
    * read-only.
    */
   execute<T>(operation: (tx: Transaction) => T): Promise<T> {
-    return this.#executeAfter(this.room(), operation);
+    return this.#executeAfter(this.backpressure(), operation);
   }
 
   async #executeAfter<T>(
@@ -286,16 +286,16 @@ export class Shard {
    * Returns a promise to await before the next run() if an exclusive transaction is open, or if the
    * log or the base tree cannot keep up.
    */
-  room(): Promise<void> | undefined {
+  backpressure(): Promise<void> | undefined {
     if (this.#operation.running) return this.#failNestedWait();
-    const { exclusive } = this.turns;
-    if (exclusive !== undefined) return exclusive.ended.then(() => this.room());
+    const { exclusive } = this.retryPriorities;
+    if (exclusive !== undefined) return exclusive.ended.then(() => this.backpressure());
     return this.#storageBackpressure();
   }
 
   #storageBackpressure(): Promise<void> | undefined {
     if (this.#store.frozenCount >= FROZEN_MAX) return this.#waitForFlush();
-    return this.#storage.disk?.room() ?? this.#commits.room();
+    return this.#storage.disk?.backpressure() ?? this.#commits.backpressure();
   }
 
   /**
@@ -303,12 +303,12 @@ export class Shard {
    * returned promise never settles, because an unhandled rejection would end the process.
    */
   #failNestedWait(): Promise<void> {
-    this.refuseInside();
+    this.failNestedCall();
     return new Promise(() => {});
   }
 
   /** Makes the running operation fail, because it called the database; returns the error. */
-  refuseInside(): CronosError {
+  failNestedCall(): CronosError {
     const error = nestedCallError();
     this.#operation.fail(error);
     return error;
@@ -317,7 +317,7 @@ export class Shard {
   async #waitForFlush(): Promise<void> {
     // Wait for one attempt only. If flushes are failing, writes continue until memory is full.
     await this.#storage.flusher.layerDone();
-    await this.#commits.room();
+    await this.#commits.backpressure();
   }
 
   /**
@@ -329,8 +329,8 @@ export class Shard {
   }
 
   /** Traces the wait for tipDurable() as a child of `span`. run() does this for the active span. */
-  showWait(span: WaitingSpan | undefined): void {
-    if (span !== undefined) this.#commits.showWait(span);
+  traceWait(span: WaitingSpan | undefined): void {
+    if (span !== undefined) this.#commits.traceWait(span);
   }
 
   /**

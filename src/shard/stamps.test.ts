@@ -11,13 +11,13 @@ test("CommitStamps advance past a stamp of another shard, unless that operation 
   const { stamps } = shard;
   const far = Buffer.from("000000010000ffffffff", "hex");
   const undone = shard.execute((tx) => {
-    stamps.pass(tx, far);
+    stamps.advancePast(tx, far);
     throw new Error("Undone");
   });
   await assert.rejects(undone, /Undone/);
   assert.equal(versionOfStamp(stamps.next()), shard.nextIndex);
-  shard.run((tx) => stamps.pass(tx, far));
+  shard.run((tx) => stamps.advancePast(tx, far));
   assert.equal(versionOfStamp(stamps.next()), 0x10001);
-  shard.run((tx) => stamps.pass(tx, Buffer.alloc(10)));
+  shard.run((tx) => stamps.advancePast(tx, Buffer.alloc(10)));
   assert.equal(versionOfStamp(stamps.next()), 0x10001);
 });

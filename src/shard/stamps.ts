@@ -52,7 +52,7 @@ export class CommitStamps {
   }
 
   /** Calls `run`, whose operations use the preassigned `stamp` if it is defined. */
-  as<T>(stamp: Uint8Array | undefined, run: () => T): T {
+  withStamp<T>(stamp: Uint8Array | undefined, run: () => T): T {
     this.#given = stamp;
     try {
       return run();
@@ -62,7 +62,7 @@ export class CommitStamps {
   }
 
   /** Ensures that all operations after `tx` get stamps greater than `stamp`. */
-  pass(tx: Transaction, stamp: Uint8Array): void {
+  advancePast(tx: Transaction, stamp: Uint8Array): void {
     const version = versionOfStamp(stamp);
     const { nextIndex } = this.#commits;
     if (this.versionOf(nextIndex) > version) return;

@@ -3,10 +3,10 @@
  * which only a part matters. At commit, check() verifies that all reads are still valid.
  *
  * If the commit history no longer goes back to the snapshot, catchUp() compares the read rows with
- * the newest state and switches to that state. moveOn() does this in the background while the
- * transaction is in use, because old snapshots pin disk space (held-snapshots.ts). moveOn()
- * requires every read row to be unchanged, even rows that commit() would check only in part or not
- * at all.
+ * the newest state and switches to that state. advanceSnapshot() does this in the background while
+ * the transaction is in use, because old snapshots pin disk space (held-snapshots.ts).
+ * advanceSnapshot() requires every read row to be unchanged, even rows that commit() would check
+ * only in part or not at all.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
@@ -52,7 +52,7 @@ export interface TransactionReadsHost {
    * Takes a snapshot of the newest state, or throws CLOSED. `onEnd` is called if the snapshot is
    * aborted.
    */
-  see(onEnd: (why: CronosError) => void): TransactionSnapshot;
+  takeSnapshot(onEnd: (why: CronosError) => void): TransactionSnapshot;
   /** Throws CLOSED if the shard is closing, after which snapshots cannot be read. */
   checkOpen(): void;
 }
@@ -60,7 +60,7 @@ export interface TransactionReadsHost {
 export interface TransactionReadsOptions {
   /** Called when the transaction's snapshot is aborted. */
   readonly onEnd: (why: CronosError) => void;
-  /** The number of rows that moveOn() compares in one step. */
+  /** The number of rows that advanceSnapshot() compares in one step. */
   readonly stepRows?: number | undefined;
 }
 
@@ -87,7 +87,7 @@ export class TransactionReads implements ReadSet {
   /** Whether the snapshot must be kept because the reads differ, or may differ, in newer states. */
   #isPinned = false;
   #isReleased = false;
-  /** The comparison that moveOn() is running, if any. */
+  /** The comparison that advanceSnapshot() is running, if any. */
   #comparison: ReadComparison | undefined;
 
   constructor(host: TransactionReadsHost, options: TransactionReadsOptions) {
@@ -96,7 +96,7 @@ export class TransactionReads implements ReadSet {
     this.#snapshot = this.#takeSnapshot();
   }
 
-  get seen(): TransactionSnapshot {
+  get snapshot(): TransactionSnapshot {
     return this.#snapshot;
   }
 
@@ -112,10 +112,10 @@ export class TransactionReads implements ReadSet {
   }
 
   /**
-   * Pins the current snapshot and disables moveOn(). This is needed when a read bypasses the read
-   * set.
+   * Pins the current snapshot and disables advanceSnapshot(). This is needed when a read bypasses
+   * the read set.
    */
-  stay(): void {
+  pin(): void {
     this.#isPinned = true;
     this.#comparison = undefined;
   }
@@ -132,7 +132,7 @@ export class TransactionReads implements ReadSet {
   renew(): boolean {
     if (!this.#isUnused) return false;
     const before = this.#snapshot;
-    this.stay();
+    this.pin();
     this.#snapshot = this.#takeSnapshot();
     before.release();
     return true;
@@ -159,7 +159,7 @@ export class TransactionReads implements ReadSet {
   }
 
   /** Runs each assumption's correction with the row's value at commit. */
-  mend(tx: Transaction): void {
+  applyCorrections(tx: Transaction): void {
     for (const [key, { mend }] of this.#assumptions) mend?.(tx, tx.get(key));
   }
 
@@ -194,7 +194,7 @@ export class TransactionReads implements ReadSet {
   }
 
   /** Returns the read set in the form that a retry priority needs. */
-  area(): KeyRangeSet {
+  toKeySet(): KeyRangeSet {
     const area = new KeyRangeSet();
     for (const key of this.#readKeys()) area.put(key);
     for (const { start, end } of this.#allRanges) area.deleteRange(start, end);
@@ -202,7 +202,7 @@ export class TransactionReads implements ReadSet {
   }
 
   /** Sends every key and range that the transaction depends on to `sink`, as deletions. */
-  show(sink: WriteSink): void {
+  reportTo(sink: WriteSink): void {
     for (const key of this.#allKeys()) sink.delete(key);
     for (const { start, end } of this.#allRanges) sink.deleteRange(start, end);
   }
@@ -223,7 +223,7 @@ export class TransactionReads implements ReadSet {
   /** Releases the snapshot and the read set. It must be called once, when the transaction ends. */
   release(): void {
     this.#isReleased = true;
-    this.stay();
+    this.pin();
     this.keys.clear();
     this.ranges.length = 0;
     this.#allRanges.length = 0;
@@ -237,7 +237,7 @@ export class TransactionReads implements ReadSet {
    * unchanged. The transaction stays usable in the meantime. If a snapshot cannot be read or its
    * writes are lost, this throws and changes nothing.
    */
-  async moveOn(leastAgeMs: number): Promise<void> {
+  async advanceSnapshot(leastAgeMs: number): Promise<void> {
     const before = this.#snapshot;
     const ageMs = this.#host.clock.monotonic() - before.takenAt;
     if (this.#isPinned || this.scans > 0 || this.#comparison !== undefined) return;
@@ -258,7 +258,7 @@ export class TransactionReads implements ReadSet {
       // Switch only to durable data, so that a failed append cannot abort an unrelated transaction.
       await after.pending?.settled;
       while (goesOn() && !comparison.isDone) {
-        if (comparison.step() !== undefined) this.stay();
+        if (comparison.step() !== undefined) this.pin();
         else if (!comparison.isDone) await this.#pause();
       }
       if (!goesOn()) return;
@@ -281,7 +281,7 @@ export class TransactionReads implements ReadSet {
   }
 
   #takeSnapshot(): TransactionSnapshot {
-    const state: TransactionSnapshot = this.#host.see((why) => {
+    const state: TransactionSnapshot = this.#host.takeSnapshot((why) => {
       if (this.#snapshot === state) this.#options.onEnd(why);
     });
     return state;

@@ -126,8 +126,8 @@ export class TransactionRows {
       this.#reads.add(key, rows);
       if (rows === undefined) this.#keyAdded = key;
     }
-    if (!isChecked) this.#reads.stay();
-    return this.#reads.seen.view.get(key);
+    if (!isChecked) this.#reads.pin();
+    return this.#reads.snapshot.view.get(key);
   }
 
   *range({ start, end }: ReadRange, options: RangeOptions, rows?: QueryRows): Iterable<Row> {
@@ -137,7 +137,7 @@ export class TransactionRows {
     for (const key of this.#changedIn(start, end)) this.#materialize(key);
     let read: ReadRange | undefined;
     let left = limit;
-    const view = this.#overlay.over(this.#reads.seen.view);
+    const view = this.#overlay.over(this.#reads.snapshot.view);
     this.#reads.scans++;
     try {
       for (const row of view.range(start, end, options)) {
@@ -186,7 +186,11 @@ export class TransactionRows {
     this.#use();
     checkRowKey(key);
     const known = this.#changes.get(key);
-    const changes = known ?? { merges: [], value: this.#peek(key), seenIn: this.#reads.seen.view };
+    const changes = known ?? {
+      merges: [],
+      value: this.#peek(key),
+      seenIn: this.#reads.snapshot.view,
+    };
     this.#recompute(key, changes);
     const before = changes.value;
     const value = this.#preview(key, merge, before);
@@ -236,14 +240,14 @@ export class TransactionRows {
   /** Returns the row's value without adding the key to the read set. */
   #peek(key: Key): Uint8Array | undefined {
     const own = this.#overlay.lookup(key);
-    return own === undefined ? this.#reads.seen.view.get(key) : (own ?? undefined);
+    return own === undefined ? this.#reads.snapshot.view.get(key) : (own ?? undefined);
   }
 
   /**
    * Recomputes the merged value if the transaction has moved to a newer snapshot.
    */
   #recompute(key: Key, changes: DeferredMerges): void {
-    const { view } = this.#reads.seen;
+    const { view } = this.#reads.snapshot;
     if (changes.seenIn === view) return;
     let value = this.#peek(key);
     for (const merge of changes.merges) value = this.#preview(key, merge, value);
@@ -296,7 +300,7 @@ export class TransactionRows {
 
   #recordRange(range: ReadRange, rows: QueryRows | undefined): ReadRange {
     if (this.#settings.snapshotReads) {
-      this.#reads.stay();
+      this.#reads.pin();
       return range;
     }
     this.#size.add(range.start.length + (range.end?.length ?? 0) + READ_OVERHEAD_BYTES);

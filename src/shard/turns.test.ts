@@ -62,15 +62,15 @@ test("retries on the same rows begin one after another", async () => {
   await nextTick();
   assert.deepEqual(begun(), [true, true, true]);
   assert.equal(
-    turns.inTheWay(() => area("b"), undefined),
+    turns.findBlocking(() => area("b"), undefined),
     taken[2],
   );
   assert.equal(
-    turns.inTheWay(() => area("b"), taken[2]),
+    turns.findBlocking(() => area("b"), taken[2]),
     undefined,
   );
   assert.equal(
-    turns.inTheWay(() => area("a"), undefined),
+    turns.findBlocking(() => area("a"), undefined),
     undefined,
   );
 });
@@ -81,14 +81,14 @@ test("a retry priority expires after one idle second, or after ten seconds in to
   const idle = turns.take(change("a"));
   const busy = turns.take(change("b"));
   await nextTick();
-  const isHeld = (key: string) => turns.inTheWay(() => area(key), undefined) !== undefined;
+  const isHeld = (key: string) => turns.findBlocking(() => area(key), undefined) !== undefined;
   assert.deepEqual([isHeld("a"), isHeld("b")], [true, true]);
   for (let n = 0; n < 19; n++) {
-    if (busy !== undefined) turns.used(busy);
+    if (busy !== undefined) turns.markUsed(busy);
     await clock.advance(500);
   }
   assert.deepEqual([isHeld("a"), isHeld("b")], [false, true]);
-  if (busy !== undefined) turns.used(busy);
+  if (busy !== undefined) turns.markUsed(busy);
   await clock.advance(500);
   assert.equal(isHeld("b"), false);
   idle?.end();
@@ -100,7 +100,7 @@ async function sum(
   beside: () => void,
   footprint?: TransactionFootprint,
 ): Promise<TransactionFootprint> {
-  const taken = footprint === undefined ? undefined : shard.turns.take(footprint);
+  const taken = footprint === undefined ? undefined : shard.retryPriorities.take(footprint);
   await taken?.begun;
   const transaction = shard.begin({ turn: taken });
   let total = 0;
@@ -129,7 +129,7 @@ test("a long transaction that has failed commits before short ones", async () =>
 
 test("a commit that waits for a retry fails if the retry changes what it read", async () => {
   const { shard } = await openTestShard();
-  const taken = shard.turns.take(change("a"));
+  const taken = shard.retryPriorities.take(change("a"));
   await taken?.begun;
   const first = shard.begin({ turn: taken });
   const other = shard.begin();
@@ -145,7 +145,7 @@ test("a commit that waits for a retry fails if the retry changes what it read", 
 
 test("an exclusive priority blocks all other writes", async () => {
   const { shard } = await openTestShard();
-  const taken = shard.turns.take(exclusiveFootprint);
+  const taken = shard.retryPriorities.take(exclusiveFootprint);
   await taken?.begun;
   const transaction = shard.begin({ turn: taken });
   assert.equal(transaction.get("a"), undefined);

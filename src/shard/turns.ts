@@ -181,7 +181,10 @@ export class RetryPriorities {
    * Returns an earlier priority whose transaction would conflict with these writes. `own` is the
    * committing transaction's priority, if it has one.
    */
-  inTheWay(writes: () => KeyRangeSet, own: RetryPriority | undefined): RetryPriority | undefined {
+  findBlocking(
+    writes: () => KeyRangeSet,
+    own: RetryPriority | undefined,
+  ): RetryPriority | undefined {
     if (this.#priorities.size === 0) return undefined;
     const area = writes();
     for (const turn of this.#priorities.keys()) {
@@ -192,7 +195,7 @@ export class RetryPriorities {
   }
 
   /** Resets the idle time of a priority because its transaction has made a call. */
-  used(turn: RetryPriority): void {
+  markUsed(turn: RetryPriority): void {
     const state = this.#priorities.get(turn);
     if (state !== undefined) state.usedAt = this.#clock.monotonic();
   }
@@ -201,7 +204,7 @@ export class RetryPriorities {
   begin(turn: RetryPriority): void {
     turn.hasBegun = true;
     if (turn.footprint === exclusiveFootprint) this.exclusive = turn;
-    this.used(turn);
+    this.markUsed(turn);
     this.#watch(turn, this.#clock.monotonic());
   }
 

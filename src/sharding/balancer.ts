@@ -104,11 +104,11 @@ export class Balancer {
   resume(): void {
     if (this.#own.links.isClosed) return;
     this.onChange();
-    void this.reached();
+    void this.whenReached();
   }
 
   /** Resolves when all data is where the plan assigns it, or when the shard is closed. */
-  async reached(): Promise<void> {
+  async whenReached(): Promise<void> {
     while (!this.#own.links.isClosed && this.isMoving) await (this.#working ??= this.#work());
     // A failure is harmless: stale reads go to the leaders, and the next start writes the row.
     await this.#storeReachedVersion().catch(() => {});
@@ -146,8 +146,8 @@ export class Balancer {
     await this.#settle();
     // Topics and buckets move first, so that they are never on a shard that is missing from the
     // stored slot map.
-    await this.#topics?.gatherOn(this.owners);
-    await this.#buckets?.gather();
+    await this.#topics?.evacuateTo(this.owners);
+    await this.#buckets?.evacuateDrained();
     const next = routes.map.towards(wanted);
     if (next !== routes.map) {
       await Promise.all(next.shards.map((shard) => this.#service.call(shard, "ready")));

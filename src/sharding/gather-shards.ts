@@ -139,7 +139,7 @@ class Consolidation {
     );
     const { balancer } = must(this.#all[META_SHARD]);
     await this.#watch(balancer.change((plan) => withShardCount(withoutCluster(plan), 1)));
-    await this.#watch(balancer.reached());
+    await this.#watch(balancer.whenReached());
   }
 
   #hasPrepared(): boolean {
@@ -195,6 +195,9 @@ class Consolidation {
       const stuck = new CronosError("UNAVAILABLE", balancer.problem ?? "The move has stalled");
       return shards.find((shard) => shard.cause !== undefined)?.cause ?? stuck;
     }
-    return this.#fault ?? this.#all.find(({ behind }) => behind !== undefined)?.behind;
+    return (
+      this.#fault ??
+      this.#all.find(({ outdatedError: behind }) => behind !== undefined)?.outdatedError
+    );
   }
 }

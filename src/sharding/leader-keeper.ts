@@ -83,7 +83,7 @@ export class LeaderReconciler {
     await this.#process.transfer(leader, to);
     const isOver = (): boolean => {
       const isNew = (findShardLeader(this.replicas, shard)?.epoch ?? 0) > epoch;
-      return links.isClosed || (isNew && links.to(shard) !== undefined);
+      return links.isClosed || (isNew && links.linkToken(shard) !== undefined);
     };
     const until = clock.monotonic() + TAKE_OVER_MS_MAX;
     while (!isOver() && clock.monotonic() < until) await sleep(clock, POLL_MS);

@@ -19,7 +19,7 @@ test("ShardControl adds, splits, drains and evens out shards, and keys follow", 
   ];
   for (const [change, slots] of steps) {
     await all.until(control.change(change));
-    await all.until(all.shards(0).balancer.reached());
+    await all.until(all.shards(0).balancer.whenReached());
     const { isMoving, shards } = await all.until(control.status());
     assert.deepEqual([isMoving, shards.map((shard) => shard.slots)], [false, slots]);
     assert.equal(

@@ -8,7 +8,7 @@ import { openDirectory } from "../engine/open/open.ts";
 test("report() has the statistics of each shard, except for a shard that does not reply", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   await all.connect(0).call(`SET ${all.keyOn(1)} 1`);
-  all.lives[2]?.clock.pause();
+  all.processes[2]?.clock.pause();
   const reports = await all.until(all.shards(0).report(), 500);
   const shown = reports.map(({ slots, figures }) => [slots, figures?.keys, figures?.prepared]);
   assert.deepEqual(shown, [

@@ -141,7 +141,7 @@ export class Shards implements OtherShards {
   readonly balancer: Balancer;
   readonly loadBalancer: LoadBalancer;
   readonly locator: ShardLocator;
-  readonly readBack: ShardVerifier;
+  readonly verifier: ShardVerifier;
   /**
    * Called before another shard changes its leader. It waits for the calls that the protocols have
    * sent to that shard.
@@ -171,7 +171,7 @@ export class Shards implements OtherShards {
       fetch: (namespaceId, keys) => mover.fetch(namespaceId, keys),
       finishers: documents.finishers,
       onRecovered: () => documents.rowsChanged(),
-      hasSpreadDocuments: () => this.documents.hasAway,
+      hasSpreadDocuments: () => this.documents.hasRemoteBuckets,
     }));
     const mover: KeyMover = new KeyMover(this.#host, new IncomingElements(own));
     this.#own = own;
@@ -181,7 +181,7 @@ export class Shards implements OtherShards {
     this.writes = shareSeries({ ...own, ...series });
     const owners = (): readonly number[] => this.balancer.owners;
     const checkCurrent = (): void => {
-      if (this.behind !== undefined) throw this.behind;
+      if (this.outdatedError !== undefined) throw this.outdatedError;
     };
     const loadBalancer = (this.loadBalancer = new LoadBalancer({ clock, links, owners }));
     const ofTopics = { ...engine.shardParts.topics, random, owners, checkCurrent, loadBalancer };
@@ -199,12 +199,12 @@ export class Shards implements OtherShards {
     this.holds = new NotificationHolds(own);
     shareServices(own, engine);
     this.health = new ShardHealth(own);
-    this.readBack = new ShardVerifier(own);
+    this.verifier = new ShardVerifier(own);
     this.allKeys = new AllKeys(this.#withCoordinator);
     this.waits = new CrossShardWaits(this.#host);
     this.#service = links.offer<Calls>("report", {
       leaving: async (from) => {
-        await routes.between(() => links.awaitNext(from));
+        await routes.whileDrained(() => links.awaitNext(from));
         const writes = [series.models.spread.directWritesDone(), this.writes.done()];
         const calls = [topics.callsDone(), this.documents.writesDone(), this.onLeaving(from)];
         await Promise.all([...writes, ...calls]);
@@ -212,11 +212,11 @@ export class Shards implements OtherShards {
       figures: async () => {
         const { logBytes, storeBytesOnDisk } = await engine.stats();
         const sizes = { keys: countAllKeys(shard.tip), diskBytes: logBytes + storeBytesOnDisk };
-        const notWritable = (meta.behind ?? shard.cause)?.message;
+        const notWritable = (meta.outdatedError ?? shard.cause)?.message;
         return { ...sizes, prepared: prepared.ids.length, notWritable, problems: tasks.problems };
       },
     });
-    shard.spread = {
+    shard.crossShard = {
       check: (operation) => {
         locks.check(operation);
         held.check(operation);
@@ -231,8 +231,8 @@ export class Shards implements OtherShards {
   }
 
   /** The error with which this process must refuse commands while its data is outdated. */
-  get behind(): CronosError | undefined {
-    return this.#ends?.refusal ?? this.#meta.behind;
+  get outdatedError(): CronosError | undefined {
+    return this.#ends?.refusal ?? this.#meta.outdatedError;
   }
 
   /**
@@ -256,7 +256,7 @@ export class Shards implements OtherShards {
     await this.#own.tasks.retryUntilDone("Storing the plan", () =>
       this.balancer.change((plan) => withShardCount(plan, count)),
     );
-    await this.balancer.reached();
+    await this.balancer.whenReached();
   }
 
   /** Starts moving a topic. Runs on the meta shard; see TopicPlacer.place(). */
@@ -289,7 +289,7 @@ export class Shards implements OtherShards {
   };
 
   zmapOf(namespace: string, run = this.#withCoordinator): ZMapApi {
-    const apart = () => this.routes.pass(async () => this.coordinate(this.#own.openSession()));
+    const apart = () => this.routes.runRouted(async () => this.coordinate(this.#own.openSession()));
     return routedZMap({ run, apart, namespace });
   }
 
@@ -327,7 +327,7 @@ export class Shards implements OtherShards {
    * Prepares a handover of this shard: the other shards finish their calls to it, and hold new
    * calls for the next leader.
    */
-  async leave(): Promise<void> {
+  async prepareHandover(): Promise<void> {
     const calls = this.links.others.map((other) => this.#service.call(other, "leaving"));
     await awaitWithTimeout(this.#own.clock, LEAVE_MS_MAX, Promise.allSettled(calls));
   }
@@ -336,8 +336,8 @@ export class Shards implements OtherShards {
    * Reports the end of the log at a clean shutdown, while the other shards are still open. See
    * log-ends.ts.
    */
-  async tellEnd(): Promise<void> {
-    await this.#ends?.tellEnd();
+  async reportLogEnd(): Promise<void> {
+    await this.#ends?.reportEnd();
   }
 
   close(): void {
@@ -350,7 +350,7 @@ export class Shards implements OtherShards {
   }
 
   readonly #withCoordinator: WithCoordinator = (work) => {
-    return this.routes.pass(async () => {
+    return this.routes.runRouted(async () => {
       const coordinator = this.coordinate(this.#own.openSession());
       try {
         return await work(coordinator);

@@ -87,7 +87,7 @@ for (const count of [1, 3]) {
     } = await start(t, count);
     const taken = Promise.all([1, 2].map(() => ask(`BLMOVE ${waiting} ${active} RIGHT LEFT 0`)));
     await ask(`ZADD ${delayed} 1 a 2 b 3 c 9 late`);
-    assert.ok(await all.waits(taken));
+    assert.ok(await all.isPending(taken));
     await ask(`EVALSHA ${await load(enqueueDue)} 2 ${delayed} ${waiting} 3`);
     assert.deepEqual((await all.until(taken)).sort(), ["a", "b"]);
     assert.equal(await ask(`LREM ${active} 1 a`), "1");

@@ -56,7 +56,7 @@ describe("access to the console", { skip: skipWithoutBrowser }, () => {
     });
     const visitor = await ConsoleDriver.of(browser, `${proxy}/ops/db/console/`);
     await visitor.open("event?topic=mail&id=a");
-    assert.deepEqual(await visitor.barriers(), []);
+    assert.deepEqual(await visitor.accessibilityProblems(), []);
     await logIn(visitor, "eye", "wrong");
     await visitor.page.getByRole("alert").waitFor();
     await logIn(visitor, "eye", "look");

@@ -45,7 +45,7 @@ describe("console actions on events", { skip: skipWithoutBrowser }, () => {
       Tags: "to=ann",
     });
     await visitor.sees('"soon" is not a valid time');
-    assert.deepEqual(await visitor.barriers(), []);
+    assert.deepEqual(await visitor.accessibilityProblems(), []);
     await visitor.complete("Publish", { Due: "in 2 s" });
     await visitor.sees(/^Fired at/);
     const event = await db.events.get("mail", "a/b ü");

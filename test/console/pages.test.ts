@@ -47,7 +47,11 @@ describe("with a million events", { skip: skipWithoutBrowser }, () => {
         await visitor.until('!document.querySelector(".loading")');
         const problems = await page.getByRole("alert").allInnerTexts();
         const isMarkup = await page.evaluate('window.wasRun || !!document.querySelector("img")');
-        const found = [...problems, ...(isMarkup ? ["markup"] : []), ...(await visitor.barriers())];
+        const found = [
+          ...problems,
+          ...(isMarkup ? ["markup"] : []),
+          ...(await visitor.accessibilityProblems()),
+        ];
         faults.push(...found.map((fault) => `${path}: ${fault}`));
         if (pictures === undefined || picture === undefined || name === "phone") continue;
         await visitor.until('!document.body.innerText.includes("still counting")');

@@ -136,7 +136,7 @@ export class ConsoleDriver {
   }
 
   /** Returns serious accessibility violations found by axe, and any horizontal overflow. */
-  async barriers(): Promise<string[]> {
+  async accessibilityProblems(): Promise<string[]> {
     await this.page.evaluate(`window.axe || ${`(() => {${axeSource}\n})()`}, 0`);
     // Check only the first table rows. They are all alike, and hundreds would take seconds.
     const run =

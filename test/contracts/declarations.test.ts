@@ -137,7 +137,7 @@ function webhookCase(): Case {
       if (step === 0 || step === 6) await db.publishRange(step, step + 2);
       // No post is in flight when the database is killed or closed.
       if (step === 2 || step === 7) await db.advance(2 * STEP_MS);
-      await db.quiet();
+      await db.waitForIdle();
       const webhooks = await db.engine.webhooks.list(caller);
       return { posted: [...posted], posts: posted.length, secrets: secrets.size, webhooks };
     },

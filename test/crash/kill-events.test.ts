@@ -66,7 +66,7 @@ class Hunt {
   async #live(publish: boolean, life: (hasEnded: () => boolean) => Promise<void>): Promise<void> {
     const planFile = join(this.#directory, "plan.json");
     await writeFile(planFile, JSON.stringify(this.#plan(publish)));
-    this.#ledger.nextLife();
+    this.#ledger.nextRun();
     const child = spawn(process.execPath, [program, join(this.#directory, "data"), planFile], {
       stdio: ["ignore", "pipe", "inherit"],
     });

@@ -43,7 +43,7 @@ export class KillLedger {
   #life = 0;
   #repeated = 0;
 
-  nextLife(): void {
+  nextRun(): void {
     this.#life++;
   }
 

@@ -44,7 +44,7 @@ export async function buildImage(
       mkdirSync(join(cwd, "node_modules"));
       symlinkSync(join(projectRoot, "node_modules/lmdb"), join(cwd, "node_modules/lmdb"));
     } else if (word === "RUN") {
-      const command = stage.rooted(hasUsers ? rest : rest.replace(/ -o \d+ -g \d+/, ""));
+      const command = stage.rewritePaths(hasUsers ? rest : rest.replace(/ -o \d+ -g \d+/, ""));
       await stage.run(["sh", "-c", command], { cwd, env: process.env });
     } else if (word === "USER") {
       const [uid = 0, gid = 0] = rest.split(":").map(Number);

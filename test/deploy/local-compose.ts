@@ -104,7 +104,7 @@ export class LocalCompose {
       const inside = ports.find((each) => each.startsWith(`127.0.0.1:${port}:`))?.split(":")[2];
       if (inside === undefined) continue;
       assert.ok(this.#imageOf(name)?.ports.includes(inside), `${name} exposes ${inside}`);
-      return this.#parts.stage.addressed(`${name}:${inside}`, name);
+      return this.#parts.stage.rewriteAddresses(`${name}:${inside}`, name);
     }
     throw new Error(`Port ${port} is not published`);
   }
@@ -138,7 +138,7 @@ export class LocalCompose {
     const { stage, adapt = String } = this.#parts;
     const { environment, volumes = [] } = this.#of(name);
     const mounts = new Map<string, string>();
-    const placed = (text: string) => stage.addressed(stage.rooted(text, mounts), name);
+    const placed = (text: string) => stage.rewriteAddresses(stage.rewritePaths(text, mounts), name);
     for (const [source = "", inside = ""] of volumes.map((volume) => volume.split(":"))) {
       const isFile = source.startsWith("./");
       const path = isFile ? stage.path(`/volumes/${name}.file`) : this.#made(source, inside);

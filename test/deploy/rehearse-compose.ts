@@ -16,7 +16,7 @@ const ownUrl = `http://default:${password}@127.0.0.1:8080`;
 
 async function ask(compose: LocalCompose, port: number, command: RespCommand): Promise<RespReply> {
   const link = await openRedis(`redis://:${password}@${await compose.published(port)}`);
-  return link.ask(command).finally(() => link.close());
+  return link.request(command).finally(() => link.close());
 }
 
 export async function rehearseSingleNode(parts: ComposeParts): Promise<void> {

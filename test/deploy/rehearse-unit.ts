@@ -16,14 +16,17 @@ function setting(name: string): string {
 }
 
 export async function rehearseSystemdUnit(stage: StagingEnvironment): Promise<void> {
-  const start = stage.rooted(setting("ExecStart")).split(" ");
+  const start = stage.rewritePaths(setting("ExecStart")).split(" ");
   const state = `/var/lib/${setting("StateDirectory")}`;
   const backups = setting("ReadWritePaths");
   const configFile = must(start[start.indexOf("--config") + 1]);
   for (const path of [dirname(configFile), stage.path(state), stage.path(backups)]) {
     mkdirSync(path, { recursive: true });
   }
-  const config = await stage.addressed(stage.rooted(deployFile("cronosdb.json")), "unit");
+  const config = await stage.rewriteAddresses(
+    stage.rewritePaths(deployFile("cronosdb.json")),
+    "unit",
+  );
   const configure = (more: object): void => {
     writeFileSync(configFile, JSON.stringify({ ...(JSON.parse(config) as object), ...more }));
   };
@@ -38,7 +41,7 @@ export async function rehearseSystemdUnit(stage: StagingEnvironment): Promise<vo
   if (child.exitCode !== null) assert.fail((await end).stderr);
   assert.deepEqual([setting("Type"), setting("NotifyAccess")], ["notify", "all"]);
   await until(() => existsSync(`${env.NOTIFY_SOCKET}--ready`));
-  const status = await stage.addressed("http://127.0.0.1:8080/api/v1/server", "unit");
+  const status = await stage.rewriteAddresses("http://127.0.0.1:8080/api/v1/server", "unit");
   // The server must write to the paths that the sandbox allows.
   assert.ok(existsSync(stage.path(`${state}/records`)));
   await until(() => readdirSync(stage.path(backups)).length > 0);

@@ -49,7 +49,7 @@ export class StagingEnvironment {
   }
 
   /** Rewrites the absolute paths in `text` to point into the temporary root or a mount. */
-  rooted(text: string, mounts: ReadonlyMap<string, string> = new Map()): string {
+  rewritePaths(text: string, mounts: ReadonlyMap<string, string> = new Map()): string {
     return text.replaceAll(absolutePath, (path) => {
       const mount = [...mounts].find(([inside]) => `${path}/`.startsWith(`${inside}/`));
       return mount === undefined ? this.path(path) : mount[1] + path.slice(mount[0].length);
@@ -57,7 +57,7 @@ export class StagingEnvironment {
   }
 
   /** Rewrites the addresses in `text` to local ports. Loopback addresses refer to `host`. */
-  async addressed(text: string, host: string): Promise<string> {
+  async rewriteAddresses(text: string, host: string): Promise<string> {
     const ports: number[] = [];
     for (const [, name = "", port] of text.matchAll(address)) {
       const key = `${ownHosts.has(name) ? host : name}:${port}`;

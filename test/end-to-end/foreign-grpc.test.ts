@@ -120,7 +120,7 @@ test("when a client's network fails silently, only its events in progress count 
     await client.roundTrip();
   }
   assert.equal((await database.stats()).subscriptions, 1);
-  relay.vanish();
+  relay.blackhole();
   t.mock.timers.tick(keepalive.everyMs);
   t.mock.timers.tick(keepalive.timeoutMs);
   const other = connect(t, address).subscribe();

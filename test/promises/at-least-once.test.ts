@@ -6,7 +6,7 @@ test("a member that left receives nothing more, and its events go to the others"
   const db = await EngineFixture.start(t);
   const gone = await db.subscribe();
   await db.publishRange(0, 3);
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(gone.ids, ["e0", "e1", "e2"]);
   await gone.close();
   await db.publish("late");

@@ -12,13 +12,13 @@ test("a topic that only has subscribers is created by its first event", async (t
   const seen: string[] = [];
   const work = () => db.events.work({ topic: "later" }, ({ id }) => void seen.push(id));
   const first = work();
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(await topicsOf(db), ["t"]);
   assert.equal(db.events.counts().topics, 1);
   await first.close();
   assert.deepEqual(await db.events.getGroup("workers"), [], "Nothing is left of it");
   const second = work();
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal((await db.events.getGroup("workers")).length, 1);
   await db.events.publish({ topic: "later", id: "a", at: db.now, payload: "x" });
   await db.advance(10);
@@ -32,7 +32,7 @@ test("a killed consumer leaves no topic behind, unless it started from latest", 
   const db = await EngineFixture.start(t);
   db.events.work({ topic: "earliest" }, () => {});
   db.events.work({ topic: "latest", from: "latest" }, () => {});
-  await db.quiet();
+  await db.waitForIdle();
   await db.kill();
   const groups = await db.events.getGroup("workers");
   assert.deepEqual(

@@ -9,7 +9,7 @@ test("the backlog of a lagging consumer is read in small batches", async (t) => 
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe({ credits: 100, batchSize: 10 });
   for (let from = 0; from < 30_000; from += 5000) await db.publishRange(from, from + 5000);
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(inbox.ids.length, 100);
   assert.equal(db.events.counts().eventsInFlight, 100);
   assert.equal(db.events.counts().eventsReady, 29_900);
@@ -28,7 +28,7 @@ test("credits are capped at the database's limit", async (t) => {
   const db = await EngineFixture.start(t, { settings: { maxCredits: 10 } });
   const inbox = await db.subscribe({ credits: 100 });
   await db.publishRange(0, 50);
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(inbox.ids.length, 10);
 });
 
@@ -36,7 +36,7 @@ test("a loop fetches no more than it needs, and holds no more than its credits",
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 500);
   const subscription = db.events.subscribe({ topic: "t", group: "g", credits: 20 });
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(db.events.counts().eventsInFlight, 0);
   let count = 0;
   let most = 0;

@@ -43,7 +43,7 @@ test("an event published after the clock is set back fires by the new clock", as
   await db.advance(2000);
   assert.deepEqual(inbox.ids, []);
   await db.publish("now");
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(inbox.ids, ["now"]);
   await db.advance(hour - 1001);
   assert.deepEqual(inbox.ids, ["now"]);
@@ -59,7 +59,7 @@ test("an event that is due when the clock is set back fires once", async (t) => 
   db.clock.step(-hour);
   // Shard time stays at `before`: the due time of "now", and the schedule time of "later".
   await db.events.publishBatch([db.event("now", db.now), db.event("later", before)]);
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(inbox.ids, ["now"]);
   await db.advance(hour);
   assert.deepEqual(inbox.ids, ["now", "later"]);

@@ -18,7 +18,7 @@ async function withDead(
   const db = await EngineFixture.start(t, { topic: { ...topic, ...settings } });
   const inbox = await db.subscribe();
   await db.events.publishBatch(ids.map((id) => db.event(id)));
-  await db.quiet();
+  await db.waitForIdle();
   await inbox.nackAll("hurt");
   await db.advance(1000);
   await inbox.nackAll("broken");
@@ -40,7 +40,7 @@ test("nacks wait for the backoff, which doubles, and end in a dead letter", asyn
   const db = await EngineFixture.start(t, { topic: { ...topic, maxAttempts: 4 } });
   const inbox = await db.subscribe();
   await db.publish("a", db.now, { meta: { k: "v" } });
-  await db.quiet();
+  await db.waitForIdle();
   for (const backoff of [1000, 2000, 4000]) {
     await inbox.nackAll("no");
     await db.advance(backoff - 1);
@@ -117,7 +117,7 @@ test("thousands of dead letters are listed in pages, re-driven and purged", asyn
   const db = await withDead(t, [], { maxAttempts: 1 });
   const inbox = await db.subscribe({ batchSize: 1000, credits: 1500, group: "g" });
   await db.events.publishBatch(ids.map((id) => db.event(id)));
-  await db.quiet();
+  await db.waitForIdle();
   while (inbox.ids.length > 0) await inbox.nackAll("no");
   const listed: string[] = [];
   for (let after: string | undefined; ;) {
@@ -140,7 +140,7 @@ test("large dead letters are listed and re-driven in parts", async (t) => {
   const inbox = await db.subscribe();
   const payload = Buffer.alloc(4 * 1024 * 1024, 1);
   for (let k = 0; k < 5; k++) await db.publish(`e${k}`, db.now, { payload });
-  await db.quiet();
+  await db.waitForIdle();
   await inbox.nackAll("no");
   const page = await db.events.listDeadLetters({ topic: "t" });
   assert.ok(page.items.length < 5 && page.next !== undefined);
@@ -154,7 +154,7 @@ test("dead letters belong to their group and are deleted with it", async (t) => 
   const one = await db.subscribe({ group: "one" });
   const two = await db.subscribe({ group: "two" });
   await db.publishRange(0, 3);
-  await db.quiet();
+  await db.waitForIdle();
   await one.nackAll("no");
   await two.nackAll("no");
   const first = await db.events.listDeadLetters({ topic: "t", group: "one", limit: 1 });

@@ -36,14 +36,14 @@ test("a delivery never has more events than there are credits", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe({ credits: 5, batchSize: 4 });
   await db.publishRange(0, 20);
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(
     inbox.deliveries.map(({ events }) => events.length),
     [4, 1],
   );
   const [first] = inbox.deliveries;
   await inbox.subscription.nack(first?.deliveryId ?? "", "no");
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(
     inbox.deliveries.map(({ events }) => events.length),
     [4, 1, 4],
@@ -53,23 +53,23 @@ test("a delivery never has more events than there are credits", async (t) => {
 test("events wait while a subscriber's socket is full", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
-  inbox.hasRoom = false;
+  inbox.hasCapacity = false;
   await db.publishRange(0, 5);
   await db.advance(10_000);
   assert.deepEqual(inbox.ids, ids(0, 1));
-  inbox.hasRoom = true;
+  inbox.hasCapacity = true;
   inbox.subscription.resume();
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(inbox.ids, ids(0, 5));
 });
 
 test("a full socket of one member leaves everything to the others", async (t) => {
   const db = await EngineFixture.start(t);
   const full = await db.subscribe();
-  full.hasRoom = false;
+  full.hasCapacity = false;
   const free = await db.subscribe();
   await db.publishRange(0, 10);
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(full.ids.length, 1);
   assert.equal(free.ids.length, 9);
 });

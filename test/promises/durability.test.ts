@@ -28,7 +28,7 @@ test("no publish is acknowledged and no event is delivered before its record is 
   assert.deepEqual(new Set(watched.map(({ state }) => state)), new Set(["waiting"]));
   assert.deepEqual(inbox.ids, []);
   db.log.release();
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(new Set(watched.map(({ state }) => state)), new Set(["answered"]));
   assert.deepEqual(inbox.ids, ["now", "batch", "transacted", "soon"]);
 });
@@ -37,13 +37,13 @@ test("a duplicate waits for the original to become durable, and fails with it", 
   const db = await EngineFixture.start(t);
   db.log.hold();
   const first = watch(db.publish("a"));
-  await db.quiet();
+  await db.waitForIdle();
   const second = watch(db.publish("a"));
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual([first.state, second.state], ["waiting", "waiting"]);
   db.failAppend();
   db.log.release();
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual([first.state, second.state], ["IO", "IO"]);
 });
 
@@ -52,7 +52,7 @@ test("a failed append fails all of its writes, and none of its events is deliver
   const inbox = await db.subscribe();
   const other = await db.subscribe({ group: "other" });
   await db.publish("before");
-  await db.quiet();
+  await db.waitForIdle();
   db.failAppend(new CronosError("DISK_FULL", "No space left"));
   const watched = [watch(db.publish("a")), watch(db.publish("b", db.now + 100))];
   await db.advance(200);
@@ -92,7 +92,7 @@ test("an acknowledgement is confirmed once it is durable, and is never lost afte
   await inbox.subscription.ack(first ?? "");
   db.log.hold();
   const ack = watch(inbox.subscription.ack(second ?? ""));
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(ack.state, "waiting");
   await db.kill();
   assert.deepEqual((await db.subscribe()).ids, ["e1"]);
@@ -110,7 +110,7 @@ test("the offsets of lost writes are reused for new events", async (t) => {
     receipts.map(({ offset }) => offset),
     [1, 2],
   );
-  await db.quiet();
+  await db.waitForIdle();
   await db.kill();
   const again = await db.subscribe({ group: "fresh" });
   assert.deepEqual(

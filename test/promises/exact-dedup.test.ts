@@ -192,7 +192,7 @@ test("when several events share an id, an unfinished one is reported", async (t)
   const inbox = await db.subscribe();
   const { offset } = await db.publish("a", db.now + 1000);
   await db.events.publish(db.event("a"), { allowDuplicate: true });
-  await db.quiet();
+  await db.waitForIdle();
   await inbox.ackAll();
   assert.equal(await db.events.eventState("t", "a"), "pending");
   assert.equal((await db.events.get("t", "a"))?.offset, offset);
@@ -206,7 +206,7 @@ test("an event that replaced a finished one is found after a restart", async (t)
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   await db.publish("a");
-  await db.quiet();
+  await db.waitForIdle();
   await inbox.ackAll();
   await db.events.publish(db.event("a", db.now + 60_000), { replace: true });
   await db.kill();
@@ -256,7 +256,7 @@ test("deduplication is exact for any sequence of publishes, failures, kills and 
           const batch = await db.events.publishBatch(each.ids.map((id) => db.event(id)));
           assert.equal(batch.published, fresh.size, `${each.ids} of which new: ${[...fresh]}`);
           for (const id of fresh) known.set(id, db.now + ttl + ttl / 100);
-          await db.quiet();
+          await db.waitForIdle();
         }
       }
       await db.stop();

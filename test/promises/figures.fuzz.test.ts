@@ -141,7 +141,7 @@ class Course {
       return this.db.event(id, due);
     });
     await this.db.events.publishBatch(events);
-    await this.db.quiet();
+    await this.db.waitForIdle();
     this.#received();
   }
 
@@ -185,7 +185,7 @@ class Course {
     else this.#failed(event);
     this.#silence.heard(this.db.now);
     for (const each of this.#in("out")) if (each.since > this.db.now) this.#takenUp(each);
-    await this.db.quiet();
+    await this.db.waitForIdle();
     this.#received();
   }
 

@@ -16,7 +16,7 @@ test("each event goes to one member, as evenly as they acknowledge", async (t) =
   for (const member of members) member.isAcking = true;
   for (let from = 0; from < 500; from += 50) {
     await db.publishRange(from, from + 50);
-    await db.quiet();
+    await db.waitForIdle();
   }
   const all = members.flatMap((member) => member.ids);
   assert.deepEqual([...all].sort(), [...ids(0, 500)].sort());
@@ -31,7 +31,7 @@ test("a member that is slow gets no more than its credits, the others the rest",
   const fast = await db.subscribe({ credits: 2 });
   fast.isAcking = true;
   await db.publishRange(0, 50);
-  for (let turn = 0; turn < 10; turn++) await db.quiet();
+  for (let turn = 0; turn < 10; turn++) await db.waitForIdle();
   assert.equal(slow.ids.length, 2);
   assert.equal(fast.ids.length, 48);
 });
@@ -40,7 +40,7 @@ test("a disconnect fails only the events that the member had in progress", async
   const db = await EngineFixture.start(t);
   const leaving = await db.subscribe({ handlers: 1 });
   await db.publishRange(0, 10);
-  await db.quiet();
+  await db.waitForIdle();
   await leaving.ack(leaving.received[0]);
   await leaving.ack(leaving.received[1]);
   const staying = await db.subscribe();
@@ -61,7 +61,7 @@ test("an acknowledgement in the same tick as the disconnect counts", async (t) =
   const db = await EngineFixture.start(t);
   const leaving = await db.subscribe();
   await db.publishRange(0, 2);
-  await db.quiet();
+  await db.waitForIdle();
   const ack = leaving.subscription.ack(leaving.received[0]?.deliveryId ?? "");
   await Promise.all([ack, leaving.close()]);
   await db.advance(1000);
@@ -72,7 +72,7 @@ test("members bound to a partition get its events, and the other members get the
   const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
   const first = await db.subscribe({ partition: 0 });
   await db.publishRange(0, 40);
-  await db.quiet();
+  await db.waitForIdle();
   assert.ok(first.received.every(({ partition }) => partition === 0));
   const all = await db.subscribe();
   assert.ok(all.received.every(({ partition }) => partition === 1));
@@ -83,10 +83,10 @@ test("a delivery from before a seek settles nothing, and its events are redelive
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe({ batchSize: 5, credits: 10 });
   await db.publishRange(0, 10);
-  await db.quiet();
+  await db.waitForIdle();
   const [before] = inbox.deliveries;
   await db.events.seekGroup("g", "t", { position: "earliest" });
-  await db.quiet();
+  await db.waitForIdle();
   const { deliveryId } = before ?? assert.fail("There was a delivery");
   await assert.rejects(inbox.subscription.ack(deliveryId), { code: "NOT_FOUND" });
   await assert.rejects(inbox.subscription.nack(deliveryId, ""), { code: "NOT_FOUND" });
@@ -100,10 +100,10 @@ test("an acknowledgement in the same tick as a seek does not undo the seek", asy
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   await db.publishRange(0, 3);
-  await db.quiet();
+  await db.waitForIdle();
   const acks = inbox.take().map(({ deliveryId }) => inbox.subscription.ack(deliveryId));
   await Promise.all([...acks, db.events.seekGroup("g", "t", { position: { offset: 1 } })]);
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(inbox.ids, ["e1", "e2"]);
   await db.kill();
   assert.deepEqual((await db.subscribe()).ids, ["e1", "e2"]);
@@ -113,11 +113,11 @@ test("a seek of one partition leaves the others alone, in shared deliveries too"
   const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
   const inbox = await db.subscribe({ batchSize: 100 });
   await db.publishRange(0, 30);
-  await db.quiet();
+  await db.waitForIdle();
   const first = inbox.take();
   const second = first.filter(({ partition }) => partition === 1);
   await db.events.seekGroup("g", "t", { partition: 0, position: "earliest" });
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(db.events.counts().eventsInFlight, 30);
   assert.deepEqual(inbox.take().length, 30 - second.length);
   for (const id of new Set(second.map(({ deliveryId }) => deliveryId))) {
@@ -142,7 +142,7 @@ test("seekGroup() goes to a time, an offset and the ends, and drops retries", as
   );
   const seek = async (position: Parameters<typeof db.events.seekGroup>[2]["position"]) => {
     await db.events.seekGroup("g", "t", { position });
-    await db.quiet();
+    await db.waitForIdle();
     return inbox.take().map(({ id }) => id);
   };
   assert.deepEqual(await seek({ time: start + 300 }), ["e2", "e1", "e0"]);
@@ -219,7 +219,7 @@ test("deleting a topic ends its subscriptions and leaves nothing of it", async (
   const inbox = await db.subscribe();
   await db.publishRange(0, 5);
   await db.publish("pending", db.now + 1000);
-  await db.quiet();
+  await db.waitForIdle();
   const ack = inbox.subscription.ack(inbox.received[0]?.deliveryId ?? "");
   const late = assert.rejects(ack, { code: "NOT_FOUND" });
   assert.equal(await db.events.deleteTopic("t"), true);
@@ -243,7 +243,7 @@ test("deleting a group ends its subscriptions; one of the same name is new", asy
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   await db.publishRange(0, 3);
-  await db.quiet();
+  await db.waitForIdle();
   await inbox.nack(inbox.received[0]);
   assert.equal(await db.events.deleteGroup("g", "t"), true);
   assert.equal(await db.events.deleteGroup("g", "t"), false);
@@ -259,12 +259,12 @@ test("a lost write does not revoke events in progress", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   await db.publishRange(0, 5);
-  await db.quiet();
+  await db.waitForIdle();
   await inbox.ack(inbox.received[0]);
   db.failAppend();
   const [first, second, ...rest] = inbox.take().slice(1);
   await assert.rejects(inbox.subscription.ack(first?.deliveryId ?? ""));
-  await db.quiet();
+  await db.waitForIdle();
   // The event whose acknowledgement was lost is redelivered.
   assert.deepEqual(inbox.ids, ["e1"]);
   await db.advance(300);
@@ -288,7 +288,7 @@ test("acknowledgements fail while the log is failing, and can be retried", async
   const later = await db.subscribe();
   db.failAppend();
   await assert.rejects(db.publish("lost"));
-  await db.quiet();
+  await db.waitForIdle();
   const [received] = later.received.slice(-1);
   await assert.rejects(later.ack(received), { code: "READ_ONLY" });
   await db.advance(300);
@@ -330,7 +330,7 @@ test("2000 private subscriptions each receive every event", async (t) => {
   const subscriptions = await Promise.all(Array.from({ length: 2000 }, subscribe));
   await db.publishRange(0, 10);
   await until(() => counted.received >= 20_000);
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(counted.received, 20_000);
   await Promise.all(subscriptions.map((each) => each.close()));
   assert.equal(db.events.counts().subscriptions, 0);

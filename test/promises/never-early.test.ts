@@ -48,7 +48,7 @@ test("an overdue event is delivered immediately", async (t) => {
   const inbox = await db.subscribe();
   for (const [id, at] of Object.entries({ now: db.now, "a minute ago": db.now - 60_000, old: 1 })) {
     await db.publish(id, at);
-    await db.quiet();
+    await db.waitForIdle();
     assert.equal(inbox.ids.at(-1), id);
     // The time it was published with is what the consumer sees.
     assert.equal(inbox.received.at(-1)?.at, at);
@@ -132,7 +132,7 @@ test("no clock change makes an event early or loses it", async (t) => {
           inbox = await db.subscribe();
           inbox.isAcking = true;
         }
-        await db.quiet();
+        await db.waitForIdle();
         look();
       }
       await db.advance(500_000);

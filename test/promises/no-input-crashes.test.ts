@@ -214,7 +214,7 @@ test("arbitrary bytes sent as an event or a batch leave the database consistent"
     }),
     { numRuns: rounds(200, 10_000) },
   );
-  await db.quiet();
+  await db.waitForIdle();
   await db.publish("after");
   await db.advance(1000);
   assert.equal(inbox.ids.at(-1), "after");

@@ -41,7 +41,7 @@ test("a kill between a publish and its reply leaves all of the events or none", 
   db.log.hold();
   const lost = db.events.publishBatch([db.event("lost 1", db.now), db.event("lost 2", db.now)]);
   lost.catch(() => undefined);
-  await db.quiet();
+  await db.waitForIdle();
   await db.kill();
   const inbox = await db.subscribe();
   await db.advance(2000);

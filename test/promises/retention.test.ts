@@ -18,7 +18,7 @@ test("events that are old, fired and acknowledged by every group are removed", a
   const slow = await db.subscribe({ group: "slow" });
   await db.publishRange(0, 10);
   await db.publish("later", db.now + 30 * minute);
-  await db.quiet();
+  await db.waitForIdle();
   await fast.ackAll();
   const kept = slow.take();
   for (const received of kept.slice(0, 4)) await slow.ack(received);
@@ -38,7 +38,7 @@ test("an event that a group has not acknowledged stays, however old it is", asyn
   await db.events.createGroup("away", "t");
   const inbox = await db.subscribe({ group: "here" });
   await db.publishRange(0, 5);
-  await db.quiet();
+  await db.waitForIdle();
   await inbox.ackAll();
   await db.advance(10 * minute);
   await db.events.runRetention({ maxAgeMs: 0, maxBytes: 0 });
@@ -63,7 +63,7 @@ test("pending retries and dead letters survive the removal of their event's bloc
   const db = await EngineFixture.start(t, { topic });
   const inbox = await db.subscribe();
   await db.publish("a");
-  await db.quiet();
+  await db.waitForIdle();
   await inbox.nackAll("first");
   await db.advance(4 * minute);
   assert.equal(await bytes(db), 24, "a block with the id alone");

@@ -128,7 +128,7 @@ test("reconnecting with the same subscription id replaces the earlier subscripti
   const db = await EngineFixture.start(t);
   const first = await db.subscribe({ subscriptionId: "me" });
   await db.publishRange(0, 3);
-  await db.quiet();
+  await db.waitForIdle();
   const second = await db.subscribe({ subscriptionId: "me" });
   assert.match(first.endReason ?? "", /Subscription me was opened again/);
   await db.advance(1000);
@@ -136,7 +136,7 @@ test("reconnecting with the same subscription id replaces the earlier subscripti
   assert.equal(db.events.counts().subscriptions, 1);
   await first.close();
   await db.publish("later");
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(first.ids, ids(0, 3));
   assert.deepEqual(second.ids, [...ids(0, 3), "later"]);
   const other = await db.subscribe({ subscriptionId: "me", group: "other" });
@@ -150,7 +150,7 @@ test("an empty subscription id always creates a separate subscription", async (t
   const two = await db.subscribe({ subscriptionId: "" });
   assert.notEqual(one.subscription.subscriptionId, two.subscription.subscriptionId);
   await db.publishRange(0, 10);
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual([...one.ids, ...two.ids].sort(), ids(0, 10));
 });
 
@@ -159,7 +159,7 @@ test("an empty group name creates a private group that ends with its subscriptio
   const one = await db.subscribe({ group: "" });
   const two = await db.subscribe({ group: "", from: "latest" });
   await db.publishRange(0, 3);
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual([one.ids, two.ids], [ids(0, 3), ids(0, 3)]);
   assert.deepEqual(await db.events.listGroups(), []);
   await one.close();
@@ -176,7 +176,7 @@ test("members of the same group share events, groups do not", async (t) => {
   const a2 = await db.subscribe({ group: "a" });
   const b = await db.subscribe({ group: "b" });
   await db.publishRange(0, 60);
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual([...a1.ids, ...a2.ids].sort(), [...b.ids].sort());
   assert.equal(b.ids.length, 60);
   assert.ok(a1.ids.length >= 25 && a2.ids.length >= 25);

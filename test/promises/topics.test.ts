@@ -34,7 +34,7 @@ test("a new ack timeout applies to later deliveries", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   await db.publish("before");
-  await db.quiet();
+  await db.waitForIdle();
   await db.events.configureTopic("t", { ackTimeoutMs: 100 });
   await db.publish("after");
   await db.advance(200);
@@ -57,7 +57,7 @@ test("listPartitions() reports only durable state", async (t) => {
   assert.deepEqual(await look(), [0, 5, 4]);
   db.log.hold();
   const held = db.publishRange(5, 9);
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(await look(), [0, 5, 4]);
   db.log.release();
   await held;

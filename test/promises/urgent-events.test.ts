@@ -46,12 +46,12 @@ async function prefetching(t: TestContext) {
     const finish = async (count = 1): Promise<void> => {
       for (let left = count; left > 0; left--) {
         running.shift()?.();
-        await db.quiet();
+        await db.waitForIdle();
       }
     };
     const isBusy = async (): Promise<void> => {
       await until(() => running.length >= concurrency);
-      await db.quiet();
+      await db.waitForIdle();
       assert.equal(running.length, concurrency);
     };
     const release = (): void => {
@@ -64,7 +64,7 @@ async function prefetching(t: TestContext) {
   const publish = async (priorities: Record<string, number>): Promise<void> => {
     for (const [id, priority] of Object.entries(priorities)) {
       await db.publish(id, db.now, { priority });
-      await db.quiet();
+      await db.waitForIdle();
     }
     started.length = 0;
   };

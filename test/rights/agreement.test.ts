@@ -43,7 +43,7 @@ before(async () => {
 after(() => server.stop());
 
 async function manage(line: string): Promise<string> {
-  return (await server.manage({ resp: [line] }, place)).join();
+  return (await server.runAsAdmin({ resp: [line] }, place)).join();
 }
 
 async function userWith(rules: string): Promise<TestUser> {
@@ -154,7 +154,7 @@ test("limits reject every operation except those that release a resource", async
   // Log in before the limit applies. One large request then uses up many minutes' allowance.
   await otherThan("allowed", user, requestsOf({ mongo: [{ ping: 1 }] }));
   const limit = [`PUT /api/v1/limits/users/${user.label}`, { bytesPerSecond: 1 }] as const;
-  await server.manage({ http: [limit] }, place);
+  await server.runAsAdmin({ http: [limit] }, place);
   await otherThan("allowed", user, requestsOf({ resp: [`GET ${"k".repeat(4000)}`] }));
   const faults: string[] = [];
   for (const { request, row } of offered) {
@@ -190,7 +190,7 @@ async function wronglyHeld(cases: readonly (readonly [ProtocolRequest, writes: b
 
 test("changes have the same audit entry over every protocol", async () => {
   const newest = async () => {
-    const [text = ""] = await server.manage({ http: ["GET /api/v1/changes?limit=1"] }, place);
+    const [text = ""] = await server.runAsAdmin({ http: ["GET /api/v1/changes?limit=1"] }, place);
     return text;
   };
   const entries = new Map<Operation, Map<string, string>>();
@@ -198,7 +198,7 @@ test("changes have the same audit entry over every protocol", async () => {
     const byKind = entries.get(row) ?? new Map<string, string>();
     if (byKind.has(request.kind)) continue;
     const own = { ...place, names: { ...place.names, topic: `audited-${++userCount}` } };
-    await server.manage({ http: auditFixture }, own);
+    await server.runAsAdmin({ http: auditFixture }, own);
     const old = await newest();
     await server.ask(request, administrator, own);
     const now = await newest();

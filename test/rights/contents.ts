@@ -80,17 +80,17 @@ const last = accessScopes.at(-1) ?? assert.fail();
 
 /** Creates the test data in every scope, and returns the scopes with an open delivery each. */
 export async function createTestData(server: PermissionsServer): Promise<readonly AccessScope[]> {
-  for (const place of accessScopes) await server.manage(filling, place);
-  await server.manage(fillingSeries, last);
+  for (const place of accessScopes) await server.runAsAdmin(filling, place);
+  await server.runAsAdmin(fillingSeries, last);
   return Promise.all(accessScopes.map((place) => server.deliver(place, "due")));
 }
 
 /** Returns a text dump of all state that a request could have changed. */
 export async function dumpServerState(server: PermissionsServer): Promise<readonly string[]> {
   const texts = await Promise.all([
-    ...accessScopes.map((place) => server.manage(lookingAtPlace, place)),
-    ...[first, last].map((place) => server.manage(lookingAtNamespace, place)),
-    server.manage(lookingAtAll, last),
+    ...accessScopes.map((place) => server.runAsAdmin(lookingAtPlace, place)),
+    ...[first, last].map((place) => server.runAsAdmin(lookingAtNamespace, place)),
+    server.runAsAdmin(lookingAtAll, last),
   ]);
   return texts.flat();
 }

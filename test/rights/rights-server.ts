@@ -128,7 +128,7 @@ export class PermissionsServer {
   }
 
   /** Sends the requests in order as the administrator, and returns the responses as text. */
-  async manage(requests: RequestsByProtocol, place: AccessScope): Promise<readonly string[]> {
+  async runAsAdmin(requests: RequestsByProtocol, place: AccessScope): Promise<readonly string[]> {
     const [administrator = assert.fail()] = users;
     const texts: string[] = [];
     for (const request of requestsOf(requests)) {
@@ -146,7 +146,7 @@ export class PermissionsServer {
       `EVENT.PUBLISH {topic} ${event} IN 1 x`,
       "EVENT.TAKE {topic} GROUP {group} BLOCK 120000",
     ];
-    const [, taken = ""] = await this.manage({ resp }, place);
+    const [, taken = ""] = await this.runAsAdmin({ resp }, place);
     const [, deliveryId = assert.fail(taken)] = /^\*1\s+\*3\s+\$\d+\s+(\S+)/.exec(taken) ?? [];
     return { ...place, names: { ...place.names, deliveryId } };
   }
@@ -172,7 +172,7 @@ export class PermissionsServer {
       "CREATE API KEY plant ON plant FOR WRITE",
       "CREATE API KEY sensor ON plant FOR WRITE SERIES /^gauge$/",
     ];
-    const made = await this.manage({ influxql }, place);
+    const made = await this.runAsAdmin({ influxql }, place);
     for (const [at, name] of ["plant", "sensor"].entries()) {
       const text = made.at(at - 2) ?? "";
       const [, key = assert.fail(text)] = /"values":\[\[.*"([^"]{20,})"/.exec(text) ?? [];

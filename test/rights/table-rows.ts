@@ -37,7 +37,7 @@ function candidateOf(request: ProtocolRequest): Partial<Operation> | undefined {
       const decode = mongoCommands.find(name)?.operations;
       if (typeof decode !== "function") return undefined;
       const command = documentOf({ ...request.command });
-      const args = CommandArguments.within(command, request.database ?? "db");
+      const args = CommandArguments.nested(command, request.database ?? "db");
       return decode({ args } as CommandCall)[0]?.operation;
     }
     case "InfluxQL statement":

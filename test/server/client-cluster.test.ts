@@ -26,7 +26,7 @@ async function cutOff(
   const writing = await leader.connect();
   blocked.ask("PING", "EVENT.TAKE quiet GROUP g BLOCK 0");
   await blocked.expect("+PONG\r\n");
-  relays.vanish();
+  relays.blackhole();
   writing.ask("SET k v");
   const create = () => fetch(leader.url("/query?q=CREATE+DATABASE+d"), { method: "POST" });
   const [answer] = await Promise.all([create(), write()]);

@@ -132,6 +132,6 @@ test("any node can back up a cluster, which can be restored with a different siz
   });
   await until(async () => counted.test(await (await fetch(stale)).text()));
   const again = await linkTo(second);
-  assert.equal(await again.ask(["INCR", "count"]), writer.count + 1);
+  assert.equal(await again.request(["INCR", "count"]), writer.count + 1);
   again.close();
 });

@@ -79,7 +79,7 @@ test("another node takes over when the leader is killed or paused", async (t) =>
   toSecond.ask("GET k", "DBSIZE", "SET k old");
   await toSecond.expect("$3\r\n300\r\n:302\r\n+OK\r\n");
   assert.equal(await countPoints(second), points);
-  const moved = page.beside({}, second.url(""));
+  const moved = page.openTab({}, second.url(""));
   assert.equal((await moved.ask("GET /session")).json()["expiresAt"], expiresAt);
   assert.match((await moved.ask("GET /api/v1/changes")).text, /"paused the topic"/);
 

@@ -70,7 +70,7 @@ test("all types of keys and scripts are restored, also to another number of shar
   };
   const first = await serve("2");
   await writeAllTypes(first.link, 300);
-  const sha = await first.link.ask(["SCRIPT", "LOAD", "return redis.call('EXISTS', KEYS[1])"]);
+  const sha = await first.link.request(["SCRIPT", "LOAD", "return redis.call('EXISTS', KEYS[1])"]);
   const expected = await readAllTypes(first.link);
   await run("backup", first.server.url(""), backup);
   await first.server.stop();

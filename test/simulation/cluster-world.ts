@@ -240,7 +240,9 @@ export class ClusterWorld {
 
   /** The running leader that holds a valid lease, if there is one. */
   get leader(): Machine | undefined {
-    return this.machines.find(({ node, clock }) => node?.answers === true && !clock.isPaused);
+    return this.machines.find(
+      ({ node, clock }) => node?.isServingLeader === true && !clock.isPaused,
+    );
   }
 
   /** Advances simulated time until `work` settles. */

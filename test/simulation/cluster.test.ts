@@ -129,9 +129,9 @@ test("the leader stays in place after a NATS election or late lease renewals", a
     for (const machine of machines) machine.hasServers = false;
     const writing = leader.engine?.keys.set("k", String(ms));
     await world.time.advance(ms);
-    assert.equal(leader.node?.answers, false);
+    assert.equal(leader.node?.isServingLeader, false);
     for (const machine of machines) machine.hasServers = true;
-    await world.when(() => leader.node?.answers, 1_000);
+    await world.when(() => leader.node?.isServingLeader, 1_000);
     await world.until(writing, 1_000);
   }
   assert.equal(newestEpoch(world.log), 1);

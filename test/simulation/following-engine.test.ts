@@ -22,7 +22,7 @@ test("a follower's database serves reads and rejects writes", async () => {
   const follower = new Follower({ replica: openReplica(base, 10_000), clock });
   const catchUp = async (): Promise<void> => {
     for await (const record of log.read(logIndex(follower.index + 1))) {
-      await follower.room();
+      await follower.backpressure();
       follower.apply(record);
     }
   };

@@ -22,7 +22,7 @@ const recoveryMs = 600;
 
 async function subscribe(db: Engine, group: string, hasRoom = true): Promise<Inbox> {
   const inbox = new Inbox();
-  inbox.hasRoom = hasRoom;
+  inbox.hasCapacity = hasRoom;
   const options = { topic, group, batchSize: 1, credits: 100 };
   inbox.subscription = await db.events.subscribeEncoded(options, inbox);
   return inbox;
@@ -62,7 +62,7 @@ test("a full disk refuses writes with DISK_FULL while reads and deliveries conti
   const stored = await publishUntilFull(db);
   assert.deepEqual(await pendingIds(db), stored.toSorted());
   for (const id of stored) assert.equal((await db.events.get(topic, id))?.id, id);
-  inbox.hasRoom = true;
+  inbox.hasCapacity = true;
   inbox.subscription.resume();
   await node.settle();
   assert.equal(new Set(inbox.ids).size, 5);

@@ -68,7 +68,7 @@ export class HistoryChecker {
   #look(machine: Machine, hasFailure: boolean): Served | undefined {
     const { node, engine, name } = machine;
     if (node === undefined || machine.clock.isPaused) return undefined;
-    const leading = node.answers ? engine : undefined;
+    const leading = node.isServingLeader ? engine : undefined;
     const snapshot = node.snapshot();
     try {
       const rows = leading?.durableRows ?? (snapshot && { index: node.index, view: snapshot });

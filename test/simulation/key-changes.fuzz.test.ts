@@ -128,7 +128,7 @@ class Clients {
   }
 
   async move(): Promise<void> {
-    if (this.#db.all.lives[0]?.relayLink === undefined) return;
+    if (this.#db.all.processes[0]?.relayLink === undefined) return;
     const moved = this.#db.beginMove(this.#pick(["items", "locks"]), this.#pick(["j", "k"]));
     const failure = moved.then(() => void this.counts.moves++, String);
     // A fault may interrupt the move, but a key change must not look like a duplicate.

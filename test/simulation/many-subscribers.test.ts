@@ -43,12 +43,12 @@ test(`${subscribers} groups of one member each get every event`, async (t) => {
   const expected = Array.from({ length: events }, (_, n) => `e${n}`);
   for (const inbox of inboxes) assert.deepEqual(inbox.ids, expected);
   await Promise.all(inboxes.map((inbox) => inbox.ackAll()));
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(db.events.counts().eventsInFlight, 0);
   assert.equal(db.events.counts().eventsReady, 0);
   await db.kill();
   const [again] = await subscribeAll(db, (n) => `g${n}`);
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(again?.ids, []);
 });
 
@@ -63,7 +63,7 @@ test(`a group of ${subscribers} members shares the events among them`, async (t)
   const most = Math.max(...inboxes.map((inbox) => inbox.ids.length));
   assert.ok(most <= 100, `one member of ${subscribers} got ${most} of ${count} events`);
   await Promise.all(inboxes.map((inbox) => inbox.ackAll()));
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(db.events.counts().eventsReady, 0);
 });
 
@@ -94,7 +94,7 @@ test("a slow consumer of one event at a time holds up nobody and misses nothing"
   const quickIds: string[] = [];
   for (let from = 0; from < count; from += 50) {
     await db.publishRange(from, from + 50);
-    await db.quiet();
+    await db.waitForIdle();
     quickIds.push(...quick.ids);
     await quick.ackAll();
     assert.equal(quickIds.length, from + 50);

@@ -73,13 +73,13 @@ export class NodeConsumers {
   /** Acks or nacks up to `countMax` random deliveries. */
   settle(isOk: boolean, countMax: number): void {
     for (let count = 1 + this.#world.random.below(countMax); count > 0; count--) {
-      const handed = this.takeHanded();
+      const handed = this.takeDelivery();
       if (handed !== undefined) this.#settle(handed, isOk);
     }
   }
 
   /** Removes a random delivery from the inbox without settling it. */
-  takeHanded(): ReceivedDelivery | undefined {
+  takeDelivery(): ReceivedDelivery | undefined {
     if (this.#inbox.length === 0) return undefined;
     return this.#inbox.splice(this.#world.random.below(this.#inbox.length), 1)[0];
   }

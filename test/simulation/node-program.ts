@@ -68,8 +68,8 @@ export class NodeProgram {
     const world = this.#world;
     return [
       { weight: 3, name: "step clock", run: () => this.#stepClock() },
-      { weight: 2, name: "disk full", run: () => world.setRoom(world.random.below(2000)) },
-      { weight: 4, name: "disk has space", run: () => world.setRoom(undefined) },
+      { weight: 2, name: "disk full", run: () => world.setFreeBytes(world.random.below(2000)) },
+      { weight: 4, name: "disk has space", run: () => world.setFreeBytes(undefined) },
       { weight: 2, name: "disk fails", run: () => this.#failDisk() },
       { weight: 2, name: "tree fails", run: () => this.#failTree() },
       { weight: 2, name: "power failing", run: () => this.#failPower() },
@@ -179,7 +179,7 @@ export class NodeProgram {
   /** Flips a bit in the closed log. Opening must report its position or be unaffected by it. */
   async #flipBit(): Promise<void> {
     const { node, random } = this.#world;
-    this.#world.setRoom(undefined);
+    this.#world.setFreeBytes(undefined);
     const isWhole = await this.#world.close();
     const path = this.#world.pick(await node.logFiles());
     const size = await fileSize(node, path);
@@ -208,7 +208,7 @@ export class NodeProgram {
 
   /** Heals the disk, lifts all limits, and checks that every outstanding event is delivered. */
   async #drain(): Promise<void> {
-    this.#world.setRoom(undefined);
+    this.#world.setFreeBytes(undefined);
     if (this.#world.isFaulty || this.#world.random.below(2) === 0) {
       await this.#world.restart("kill");
     }
@@ -258,11 +258,11 @@ function operationChoices(world: NodeWorld, consumers: NodeConsumers): Choice[] 
     { weight: 6, name: "cancel", run: () => writers.cancel() },
     { weight: 6, name: "reschedule", run: () => writers.reschedule() },
     { weight: 4, name: "seek", run: () => writers.seek() },
-    { weight: 3, name: "hold up", run: () => writers.holdUp() },
+    { weight: 3, name: "hold up", run: () => writers.pauseOrLimitGroup() },
     { weight: 1, name: "delete topic", run: () => writers.deleteTopic() },
     { weight: 40, name: "ack", run: () => consumers.settle(true, 12) },
     { weight: 12, name: "nack", run: () => consumers.settle(false, 3) },
-    { weight: 4, name: "never answer", run: () => void consumers.takeHanded() },
+    { weight: 4, name: "never answer", run: () => void consumers.takeDelivery() },
     { weight: 12, name: "subscribe", run: () => consumers.subscribe() },
     { weight: 4, name: "unsubscribe", run: () => consumers.unsubscribe() },
     { weight: 3, name: "compact", run: compact },

@@ -81,7 +81,7 @@ export class NodeWorld {
   }
 
   /** Limits the disk's free space to `bytes`, or removes the limit if it is undefined. */
-  setRoom(bytes: number | undefined): void {
+  setFreeBytes(bytes: number | undefined): void {
     const { disk } = this.node;
     this.#isFull = bytes !== undefined;
     this.isFaulty ||= this.#isFull;
@@ -158,7 +158,7 @@ export class NodeWorld {
       } catch (error) {
         this.checkFault(error);
         assert.ok(attempt < openAttemptsMax, "the database does not open any more");
-        this.setRoom(undefined);
+        this.setFreeBytes(undefined);
         this.node.die("kill");
       }
     }

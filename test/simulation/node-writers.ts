@@ -143,7 +143,7 @@ export class NodeWriters {
   }
 
   /** Pauses, resumes or limits a random group. The end of the run lifts these restrictions. */
-  holdUp(): void {
+  pauseOrLimitGroup(): void {
     const { db, random } = this.#world;
     const topic = this.#world.pick(topics);
     const group = this.#world.pick(groups);

@@ -19,7 +19,7 @@ test("buckets and topics stay on shard 0 until the last node is upgraded", async
   };
   const follower = must(all.parts[META_SHARD]).peers.connect("n9", all.time);
   const news = { node: "n9", index: 0, applied: 0, isJoining: true };
-  follower.tell(encodeHeartbeat({ ...news, featureLevel: undefined }));
+  follower.broadcast(encodeHeartbeat({ ...news, featureLevel: undefined }));
   await all.time.advance(100);
 
   for (const name of ["a", "b"]) await create(name);
@@ -41,7 +41,7 @@ test("buckets and topics stay on shard 0 until the last node is upgraded", async
   ] as const;
   for (const change of changes) await assert.rejects(all.until(control.change(change)), refusal);
 
-  follower.tell(encodeHeartbeat(news));
+  follower.broadcast(encodeHeartbeat(news));
   await all.time.advance(100);
   await create("c");
   assert.deepEqual([documents.countOn(1), topics.countOn(1)], [1, 1]);

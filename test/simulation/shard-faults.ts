@@ -26,18 +26,18 @@ export class ShardFaults {
       this.counts.kills++;
       await time.advance(random.below(40));
       await all.until(all.open(shard));
-    } else if (kind === 3) all.lives[shard]?.host.cut();
+    } else if (kind === 3) all.processes[shard]?.host.cut();
     else if (kind === 4) {
-      all.lives[shard]?.clock.pause();
+      all.processes[shard]?.clock.pause();
       await time.advance(random.below(20) === 0 ? 12_000 : random.below(100));
-      all.lives[shard]?.clock.resume();
-    } else if (this.#spreadOf !== all.lives[0]) this.#wanted = 1 + random.below(all.doors);
+      all.processes[shard]?.clock.resume();
+    } else if (this.#spreadOf !== all.processes[0]) this.#wanted = 1 + random.below(all.doors);
     this.#goOnSpreading();
     await time.advance(20 + random.below(this.#calmMsMax));
   }
 
   #goOnSpreading(): void {
-    const [life] = this.#all.lives;
+    const [life] = this.#all.processes;
     if (this.#spreadOf === life) return;
     this.#spreadOf = life;
     void this.#all

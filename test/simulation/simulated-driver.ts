@@ -20,7 +20,7 @@ export class SimulatedDriver {
   }
 
   async send(command: PlainDocument): Promise<PlainDocument> {
-    const { random, lives, time } = this.#db.all;
+    const { random, processes: lives, time } = this.#db.all;
     const process = random.below(3);
     const life = lives[process];
     const sent = this.#db.send(command, process);

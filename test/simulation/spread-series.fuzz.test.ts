@@ -114,7 +114,7 @@ class Client {
 
   /** Runs a request. Returns undefined if it failed or its process died. */
   async #ask<T>(request: () => Promise<T>): Promise<T | undefined> {
-    const { lives } = this.#series.all;
+    const { processes: lives } = this.#series.all;
     const [life] = lives;
     if (life?.engine === undefined) return undefined;
     const outcome: { answer?: T; error?: unknown } = {};
@@ -148,11 +148,11 @@ async function disturb({ all }: SeriesShards): Promise<void> {
     all.kill(shard, kind === 0 ? "power loss" : "kill");
     await time.advance(random.below(20));
     await all.until(all.open(shard));
-  } else if (kind === 2) all.lives[shard]?.host.cut();
+  } else if (kind === 2) all.processes[shard]?.host.cut();
   else if (kind === 3) {
-    all.lives[shard]?.clock.pause();
+    all.processes[shard]?.clock.pause();
     await time.advance(random.below(60));
-    all.lives[shard]?.clock.resume();
+    all.processes[shard]?.clock.resume();
   } else
     all
       .engine(shard)
@@ -165,8 +165,8 @@ async function spreadAmidFaults(series: SeriesShards, count: number): Promise<vo
   const { all } = series;
   let asked: object | undefined;
   for (let left = rounds(4, 10); left > 0; left--) {
-    if (asked !== all.lives[0]) void all.shards(0).spreadOver(count);
-    asked = all.lives[0];
+    if (asked !== all.processes[0]) void all.shards(0).spreadOver(count);
+    asked = all.processes[0];
     await all.time.advance(all.random.below(200));
     await disturb(series);
   }

@@ -6,7 +6,7 @@ import { TcpRelay } from "./tcp-relay.ts";
 export interface BrokerRelays {
   /** The addresses to pass to --cluster. */
   readonly servers: readonly string[];
-  vanish(): void;
+  blackhole(): void;
 }
 
 export async function brokerRelays(t: TestContext, nats: NatsAccount): Promise<BrokerRelays> {
@@ -21,7 +21,7 @@ export async function brokerRelays(t: TestContext, nats: NatsAccount): Promise<B
     servers.push(`${user}@${relay.address}`);
   }
   const vanish = (): void => {
-    for (const relay of relays) relay.vanish();
+    for (const relay of relays) relay.blackhole();
   };
-  return { servers, vanish };
+  return { servers, blackhole: vanish };
 }

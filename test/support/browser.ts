@@ -27,7 +27,7 @@ export class BrowserPage {
   }
 
   /** Returns another page with the same cookie, as in a second tab of the browser. */
-  beside(headers: Headers, server = this.#server): BrowserPage {
+  openTab(headers: Headers, server = this.#server): BrowserPage {
     return new BrowserPage(server, headers, this.cookie);
   }
 

@@ -66,7 +66,7 @@ export class ReplicaNode {
   }
 
   show(): Promise<boolean> {
-    return this.#all.until(must(this.#copies[0]).copies.show());
+    return this.#all.until(must(this.#copies[0]).copies.refreshAll());
   }
 
   /** Brings the replicas of the given shards up to date, or all replicas if none is given. */

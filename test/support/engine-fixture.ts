@@ -125,7 +125,7 @@ export class EngineFixture {
   }
 
   /** Waits until due events are handled and requests are done. */
-  quiet(): Promise<void> {
+  waitForIdle(): Promise<void> {
     return waitForIdle();
   }
 
@@ -194,7 +194,7 @@ export class Inbox implements EncodedSubscriber {
   /** All received events, in order of arrival. */
   readonly received: ReceivedEvent[] = [];
   /** The return value of deliver(). Set it to false to simulate a full socket. */
-  hasRoom = true;
+  hasCapacity = true;
   /** Whether deliveries are acknowledged immediately. */
   isAcking = false;
   endReason: string | undefined;
@@ -224,7 +224,7 @@ export class Inbox implements EncodedSubscriber {
       this.received.push({ ...decodeEvent(event), deliveryId, attempt, ackTimeoutMs });
     }
     if (this.isAcking) this.subscription.ack(deliveryId).catch(() => undefined);
-    return this.hasRoom;
+    return this.hasCapacity;
   }
 
   ended(reason: string): void {

@@ -106,7 +106,7 @@ export class FakeEvents
   readonly settled: string[] = [];
   readonly encodedSubscriptions: FakeEncodedSubscription[] = [];
   /** The options of the most recent call, by operation name. */
-  readonly asked: Record<string, unknown> = {};
+  readonly lastOptions: Record<string, unknown> = {};
   readonly #schedules = new Map<string, Schedule>();
   readonly #topics = new Map<string, TopicInfo>();
 
@@ -199,7 +199,7 @@ export class FakeEvents
   }
 
   async *replay(options: ReplayOptions): AsyncGenerator<StoredEvent> {
-    this.asked["replay"] = options;
+    this.lastOptions["replay"] = options;
     yield* [...this.stored.values()].filter(({ topic }) => topic === options.topic);
   }
 
@@ -213,7 +213,7 @@ export class FakeEvents
   }
 
   async reschedule(selector: EventSelector, at: number): Promise<number> {
-    this.asked["reschedule"] = { selector, at };
+    this.lastOptions["reschedule"] = { selector, at };
     return 1;
   }
 
@@ -227,7 +227,7 @@ export class FakeEvents
   }
 
   async listPending(query: object): Promise<Page<StoredEvent>> {
-    this.asked["listPending"] = query;
+    this.lastOptions["listPending"] = query;
     return { items: [...this.stored.values()], next: "more" };
   }
 
@@ -236,7 +236,7 @@ export class FakeEvents
   }
 
   async schedule(input: ScheduleInput): Promise<Schedule> {
-    this.asked["schedule"] = input;
+    this.lastOptions["schedule"] = input;
     const { topic, name, cron } = input;
     const payload = Buffer.from(stringifyIfNumber(input.payload));
     const schedule: Schedule = {
@@ -276,7 +276,7 @@ export class FakeEvents
   }
 
   async previewSchedule(input: object, options: object = {}): Promise<readonly number[]> {
-    this.asked["previewSchedule"] = { input, options };
+    this.lastOptions["previewSchedule"] = { input, options };
     return [60_000, 120_000];
   }
 
@@ -354,7 +354,7 @@ export class FakeEvents
   }
 
   async seekGroup(group: string, topic: string, to: object): Promise<GroupInfo> {
-    this.asked["seekGroup"] = to;
+    this.lastOptions["seekGroup"] = to;
     return this.createGroup(group, topic);
   }
 

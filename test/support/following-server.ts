@@ -48,7 +48,7 @@ export async function startLeaderAndFollower(t: TestContext) {
         isPartial: false,
         catchUp: () => state.catchUp(),
         refresh: () => void state.refreshed++,
-        showAll: async () => ++state.refreshed > 0,
+        refreshAllShards: async () => ++state.refreshed > 0,
         address: undefined,
         connect: async () => {
           if (!state.leads) throw new CronosError("UNAVAILABLE", "No node leads");

@@ -143,7 +143,7 @@ export class GroupFixture {
     const settled = this.events.findIndex(({ isSettled }) => !isSettled);
     const head = settled < 0 ? this.events.length : settled;
     assert.ok(at.settledSequence <= head, "Nothing unsettled lies before the position");
-    const waiting = this.notOut().length;
+    const waiting = this.queuedOffsets().length;
     assert.ok(at.waiting >= waiting);
     if (this.start.offsetMin + this.start.dueMin === 0) assert.equal(at.waiting, waiting);
   }
@@ -153,7 +153,7 @@ export class GroupFixture {
     return this.events.filter(({ isSettled }) => !isSettled).map(({ offset }) => offset);
   }
 
-  notOut(): number[] {
+  queuedOffsets(): number[] {
     const waiting = this.events.filter(({ isSettled, isOut }) => !isSettled && !isOut);
     return waiting.map(({ offset }) => offset);
   }

@@ -26,7 +26,7 @@ export async function runShards(
   }
   try {
     await work(must(engines[0]), must(all[0]), engines);
-    for (const shards of all) await shards.tellEnd();
+    for (const shards of all) await shards.reportLogEnd();
   } finally {
     await Promise.all(engines.map((engine) => engine.close()));
     alive.cancel();

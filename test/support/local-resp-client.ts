@@ -34,7 +34,7 @@ export class LocalRespClient {
       connection: {
         push: () => {},
         whenSent: () => {},
-        closeSoon: () => {},
+        closeAfterReplies: () => {},
         destroy: () => {},
         isBlocked: () => false,
         waitingBytes: { input: 0, output: 0 },

@@ -24,14 +24,14 @@ export class ModelInbox implements Subscriber {
   /** The reason given for each revoked delivery. */
   readonly revocations: string[] = [];
   /** The return value of deliver(). Set it to false to simulate a full socket. */
-  hasRoom = true;
+  hasCapacity = true;
   readonly #shown: string[] = [];
 
   deliver(delivery: Delivery): boolean {
     this.deliveries.push(delivery);
     const ids = delivery.events.map((event) => decodeEvent(event).id).join("+");
     this.#shown.push(`${ids}@${delivery.attempt}`);
-    return this.hasRoom;
+    return this.hasCapacity;
   }
 
   revoked(_delivery: Delivery, reason: string): void {

@@ -45,7 +45,7 @@ async function rowsAt(head: number, directory: string, stream: ShardStream): Pro
   const follower = new Follower({ replica, clock });
   while (follower.index < head) {
     for (const record of await source.next()) {
-      await follower.room();
+      await follower.backpressure();
       follower.apply(record);
     }
   }

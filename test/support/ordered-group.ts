@@ -18,13 +18,13 @@ export async function startOrdered(t: TestContext, limits: GroupLimits = ordered
 export async function publishKeyed(db: EngineFixture, ids: string, at = db.now): Promise<void> {
   const events = ids.split(" ").map((id) => db.event(id, at, { meta: { k: id.charAt(0) } }));
   await db.events.publishBatch(events);
-  await db.quiet();
+  await db.waitForIdle();
 }
 
 /** Acknowledges until nothing more arrives, and returns the ids. */
 export async function drainInbox(db: EngineFixture, inbox: Inbox): Promise<string> {
   const ids: string[] = [];
-  await db.quiet();
+  await db.waitForIdle();
   while (inbox.ids.length > 0) {
     ids.push(...inbox.ids);
     await inbox.ackAll();

@@ -27,7 +27,7 @@ export async function watchWithoutGroup(
     },
   );
   const atFirst = subscription.resumeId();
-  await db.quiet();
+  await db.waitForIdle();
   await subscription.close();
   const got = sent.slice(0, count);
   const resumeId = got.length === 0 ? atFirst : got.at(-1)?.resumeId;

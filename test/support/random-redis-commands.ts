@@ -129,7 +129,7 @@ export class RandomArguments {
   float = (): string => this.of(this.below(2) === 0 ? floats : integers);
   value = (): string => this.of([this.of(texts), this.integer(), this.float()]);
   /** Returns an offset, avoiding values that would create a string of many megabytes. */
-  place = (): string => this.of([String(this.below(200)), "4294967296", "-1", "x", ""]);
+  offset = (): string => this.of([String(this.below(200)), "4294967296", "-1", "x", ""]);
   /** Returns a random subset of the given argument groups. */
   some = (...words: readonly (readonly string[])[]): string[] => {
     return words.filter(() => this.below(3) === 0).flat();
@@ -161,7 +161,7 @@ const bitRange: Make = (from) => {
 };
 
 const fieldOperation: Make = (from) => {
-  const at = [from.of(types), from.of([from.place(), `#${from.below(20)}`, "#-1"])];
+  const at = [from.of(types), from.of([from.offset(), `#${from.below(20)}`, "#-1"])];
   const big = (): string => from.of([from.integer(), "255", "-200"]);
   return from.of<readonly string[]>([
     ["GET", ...at],
@@ -192,7 +192,7 @@ const makers: Readonly<Record<string, Make>> = {
   STRLEN: (from) => [from.key()],
   GETRANGE: (from) => [from.key(), from.integer(), from.integer()],
   SUBSTR: (from) => [from.key(), from.integer(), from.integer()],
-  SETRANGE: (from) => [from.key(), from.of([from.place(), "536870912"]), from.value()],
+  SETRANGE: (from) => [from.key(), from.of([from.offset(), "536870912"]), from.value()],
   INCR: (from) => [from.key()],
   DECR: (from) => [from.key()],
   INCRBY: (from) => [from.key(), from.integer()],
@@ -203,8 +203,8 @@ const makers: Readonly<Record<string, Make>> = {
     from.key(),
     ...from.some(["LEN"], ["IDX"], ["MINMATCHLEN", from.integer()], ["WITHMATCHLEN"]),
   ],
-  SETBIT: (from) => [from.key(), from.place(), from.of(["0", "1", "2"])],
-  GETBIT: (from) => [from.key(), from.of([from.place(), from.integer()])],
+  SETBIT: (from) => [from.key(), from.offset(), from.of(["0", "1", "2"])],
+  GETBIT: (from) => [from.key(), from.of([from.offset(), from.integer()])],
   BITCOUNT: (from) => [from.key(), ...bitRange(from)],
   BITPOS: (from) => [from.key(), from.of(["0", "1", "2"]), ...bitRange(from).slice(from.below(2))],
   BITOP: (from) => [from.of(["AND", "OR", "XOR", "NOT", "no"]), from.key(), ...from.keys(3)],

@@ -37,7 +37,7 @@ export async function writeAllTypes(link: RespLink, size: number): Promise<void>
 }
 
 export async function readAllTypes(link: RespLink): Promise<unknown> {
-  const list = async <T>(...command: RespCommand) => (await link.ask(command)) as T[];
+  const list = async <T>(...command: RespCommand) => (await link.request(command)) as T[];
   const pending = await list<unknown[]>("XPENDING", "stream", "g", "-", "+", 1e6);
   return [
     await link.run([

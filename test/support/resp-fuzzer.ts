@@ -145,7 +145,7 @@ function feed(server: ListeningServer, bytes: Buffer, pick: Pick): void {
     connection: {
       push: (message) => pushed.push(message),
       whenSent: () => {},
-      closeSoon: close,
+      closeAfterReplies: close,
       destroy: close,
       isBlocked: () => false,
       waitingBytes: { input: 0, output: 0 },

@@ -31,7 +31,7 @@ export async function openSeriesFixture(): Promise<SeriesFixture> {
     catalog.createField(tx, cpu, { name: "v", type: fieldType.float });
     const measurementId = cpu.id;
     const place = (host: string): SeriesLocation => {
-      const found = index.look(tx, measurementId, [["host", host]]);
+      const found = index.lookUp(tx, measurementId, [["host", host]]);
       const seriesId = typeof found === "number" ? found : index.create(tx, found);
       return { policyId, measurementId, seriesId };
     };

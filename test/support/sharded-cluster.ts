@@ -116,7 +116,7 @@ export class Replica {
       lead: (...opened) => this.#lead(clock, ...opened),
       onRole: (role) => {
         if (role === "joining") this.#world.counts.copies++;
-        this.process?.roster.tell();
+        this.process?.roster.sendHeartbeat();
       },
     });
     const peers = everybody.connect(peerName({ shard, node: name }), clock);
@@ -207,7 +207,7 @@ export class Replica {
     const { shards, routing } = served;
     const leaders =
       this.shard === META_SHARD ? new LeaderReconciler(shards, process, clock) : undefined;
-    if (leaders !== undefined) void shards.balancer.reached();
+    if (leaders !== undefined) void shards.balancer.whenReached();
     const keeping = { shards, process, clock, replaceAfterMs: REPLACE_AFTER_MS, info: () => {} };
     const warn = (message: string): void => void this.#world.replicaWarnings.push(message);
     const replicas = leaders && new ReplicaReconciler({ ...keeping, leaders, warn });
@@ -220,7 +220,7 @@ export class Replica {
     const listener = await listenResp({ ...resp, ...place, routing, table: commandTable });
     return async () => {
       await Promise.all([listener.close(), served.drain()]);
-      await shards.leave();
+      await shards.prepareHandover();
     };
   }
 }
@@ -308,7 +308,9 @@ export class ShardedCluster {
   /** Returns the replica that serves the shard and holds its lease. */
   leaderOf(shard: number): Replica | undefined {
     return this.replicas.find((each) => {
-      return each.shard === shard && each.serving && each.node?.answers && !each.clock.isPaused;
+      return (
+        each.shard === shard && each.serving && each.node?.isServingLeader && !each.clock.isPaused
+      );
     });
   }
 

@@ -30,7 +30,7 @@ export function shardedServers(t: TestContext, options: ProgramOptions = {}) {
       const link = await RespLink.open({ host: "127.0.0.1", port: server.respPort });
       links.push(link);
       return async (...words) => {
-        const reply = await link.ask(words);
+        const reply = await link.request(words);
         return Array.isArray(reply) ? reply.join(",") : String(reply);
       };
     },

@@ -59,7 +59,7 @@ export async function shellFixture(t: TestContext, flags: Record<string, string>
       const terminal = machine({ env, size });
       const status = terminal.run("shell", "--tz", "UTC", ...args);
       t.after(() => (terminal.stdin.end(), status));
-      await terminal.shown(/> $/);
+      await terminal.waitForOutput(/> $/);
       return Object.assign(terminal, { status });
     },
     /** Creates dead letters in the group "mailer". `errors` maps each event id to its error. */

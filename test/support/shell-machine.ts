@@ -59,7 +59,7 @@ export class ShellMachine extends EventEmitter implements ShellProcess {
   }
 
   /** Waits for new output that matches `pattern`, and returns it up to the end of the match. */
-  async shown(pattern: RegExp): Promise<string> {
+  async waitForOutput(pattern: RegExp): Promise<string> {
     for (;;) {
       const text = this.text.slice(this.#seen);
       const match = pattern.exec(text);
@@ -76,7 +76,7 @@ export class ShellMachine extends EventEmitter implements ShellProcess {
   /** Types keys and waits for output that matches `until`. */
   type(keys: string, until: RegExp): Promise<string> {
     this.stdin.write(keys);
-    return this.shown(until);
+    return this.waitForOutput(until);
   }
 
   /** Types a line and returns the output before the next prompt. */

@@ -46,16 +46,16 @@ export class SimulatedNetwork {
     const sends = (): boolean => isOpen() && this.#sends(name);
     const receives = (): boolean => isOpen() && this.#receives(name);
     return {
-      tell: (news) => {
+      broadcast: (news) => {
         if (!sends()) return;
         for (const [other, { news: listeners }] of this.#nodes) {
           if (other === name) continue;
           this.#send(other, () => listeners.forEach((hear) => hear(Buffer.from(news))));
         }
       },
-      onNews: (listener) => void node.news.push(listener),
-      ask: (other, question) => this.#ask({ sends, receives, clock }, other, question),
-      onQuestion: (answer) => {
+      onBroadcast: (listener) => void node.news.push(listener),
+      request: (other, question) => this.#ask({ sends, receives, clock }, other, question),
+      onRequest: (answer) => {
         node.answer = answer;
       },
       send: (other, message) => {

@@ -43,7 +43,7 @@ export class SimulatedSchedules {
     this.restart();
   }
 
-  /** The wall-clock time. After setting it, call ring(). */
+  /** The wall-clock time. After setting it, call fireTimers(). */
   get now(): number {
     return this.#now;
   }
@@ -112,7 +112,7 @@ export class SimulatedSchedules {
   }
 
   /** Fires the timers that are due. Their operations run but do not become durable. */
-  ring(): void {
+  fireTimers(): void {
     if (this.#isSetBack) for (const watch of this.#watches) watch();
     this.#isSetBack = false;
     this.#wheel.expire(this.now, (sleeper) => sleeper.wake(this.now));
@@ -125,11 +125,11 @@ export class SimulatedSchedules {
   }
 
   async settle(): Promise<void> {
-    this.ring();
+    this.fireTimers();
     do {
       this.#shard.makeDurable();
       await new Promise(setImmediate);
-      this.ring();
+      this.fireTimers();
     } while ((this.#wheel.nextTime() ?? Infinity) <= this.now || this.#shard.isBusy);
   }
 

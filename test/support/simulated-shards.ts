@@ -70,7 +70,7 @@ export class SimulatedShards {
   readonly time = new SimulatedClock();
   readonly random: SeededRandom;
   readonly storages: SimulatedShardStorage[];
-  readonly lives: (SimulatedShardProcess | undefined)[] = [];
+  readonly processes: (SimulatedShardProcess | undefined)[] = [];
   readonly faults: unknown[] = [];
   readonly #plan: SimulatedShardsOptions;
   readonly #network: SimulatedNetwork;
@@ -145,11 +145,11 @@ export class SimulatedShards {
   }
 
   engine(shard: number): Engine {
-    return must(this.lives[shard]?.engine);
+    return must(this.processes[shard]?.engine);
   }
 
   shards(shard: number): Shards {
-    return must(this.lives[shard]?.shards);
+    return must(this.processes[shard]?.shards);
   }
 
   /** Starts a shard's process and resolves when it is ready. Never resolves if it is killed. */
@@ -161,7 +161,7 @@ export class SimulatedShards {
       ports: new Map(),
       clients: [],
     };
-    this.lives[own] = life;
+    this.processes[own] = life;
     const { disk, tree } = must(this.storages[own]);
     const openBaseTree = async () => openMemoryTree(tree);
     const { settings = {}, sendPoints } = this.#plan;
@@ -169,7 +169,7 @@ export class SimulatedShards {
     const parts = { clock, disk, random: this.random, openBaseTree };
     const engine = await openDirectory("data", parts, options);
     const onFault = (fault: unknown): void => {
-      if (this.lives[own] === life) this.faults.push(fault);
+      if (this.processes[own] === life) this.faults.push(fault);
     };
     const openPort: OpenPort = async (address, acceptor) => {
       life.ports.set(address.port, acceptor);
@@ -188,10 +188,10 @@ export class SimulatedShards {
   }
 
   kill(shard: number, death: CrashKind = "kill"): void {
-    const life = this.lives[shard];
+    const life = this.processes[shard];
     const storage = must(this.storages[shard]);
     if (life === undefined) return;
-    this.lives[shard] = undefined;
+    this.processes[shard] = undefined;
     life.clock.kill();
     life.host.die();
     storage.disk = death === "kill" ? storage.disk.kill() : storage.disk.crash();
@@ -214,7 +214,7 @@ export class SimulatedShards {
   connect(shard: number, port: "shared" | "own" = "shared"): PipeClient {
     const number = port === "shared" ? SHARED_PORT : SHARED_PORT + 1 + shard;
     const client = new PipeClient(number);
-    const life = this.lives[shard];
+    const life = this.processes[shard];
     const acceptor = life?.ports.get(number);
     if (acceptor === undefined) client.close();
     else acceptor.acceptRelayed(client.socket);
@@ -262,7 +262,7 @@ export class SimulatedShards {
   }
 
   /** Reports whether the promise is still pending after settle(). */
-  async waits(promise: Promise<unknown>): Promise<boolean> {
+  async isPending(promise: Promise<unknown>): Promise<boolean> {
     const waiting = Symbol("waiting");
     const settled = promise.catch(() => {});
     return (await Promise.race([settled, this.settle().then(() => waiting)])) === waiting;

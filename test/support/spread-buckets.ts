@@ -59,7 +59,9 @@ export class BucketShards {
 
   /** Sends a command without advancing the clock. Never resolves if the process is killed. */
   async send(command: PlainDocument, process = 0): Promise<PlainDocument> {
-    const server = this.all.lives.map((life) => life?.relayLink && this.#serverOf(life))[process];
+    const server = this.all.processes.map((life) => life?.relayLink && this.#serverOf(life))[
+      process
+    ];
     if (server === undefined) return { code: mongoCodes.HostUnreachable };
     const body = encodeObject({ ...command, $db: command["$db"] ?? "global" });
     const head = { requestId: 1, isOld: false, database: undefined, wantsAnswer: true };
@@ -142,7 +144,7 @@ export class BucketShards {
 
   /** Keeps a shard's writes from becoming durable until the returned function is called. */
   holdSyncs(shard: number): () => void {
-    const spread = must(this.all.engine(shard).shardParts.shard.spread);
+    const spread = must(this.all.engine(shard).shardParts.shard.crossShard);
     const { copying } = spread;
     const { opened, open } = latch();
     spread.copying = (operation) => {
@@ -157,7 +159,7 @@ export class BucketShards {
       const engine = must(life.engine);
       const relayLink = must(life.relayLink);
       const { random } = this.all;
-      const { lives, faults } = this.all;
+      const { processes: lives, faults } = this.all;
       const onFault = (fault: unknown) => lives.includes(life) && faults.push(fault);
       const parts = { engine, relayLink, random, clock: life.clock, isolation: this.#isolation };
       const server = new MongoServer({ ...parts, onFault, memoryBytes: () => 0 });

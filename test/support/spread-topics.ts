@@ -18,8 +18,8 @@ import type { SimulatedShardsOptions } from "./simulated-shards.ts";
 /** A subscriber that records its deliveries and notifications. */
 export class Inbox implements EncodedSubscriber {
   readonly deliveries: EncodedDelivery[] = [];
-  readonly told: string[] = [];
-  hasRoom = true;
+  readonly notifications: string[] = [];
+  hasCapacity = true;
 
   get ids(): string[] {
     return this.deliveries.flatMap(({ events }) => events.map((each) => decodeEvent(each).id));
@@ -27,15 +27,15 @@ export class Inbox implements EncodedSubscriber {
 
   deliver(delivery: EncodedDelivery): boolean {
     this.deliveries.push({ ...delivery, deliveryId: delivery.deliveryId });
-    return this.hasRoom;
+    return this.hasCapacity;
   }
 
   revoked(_delivery: EncodedDelivery, reason: string): void {
-    this.told.push(`revoked: ${reason}`);
+    this.notifications.push(`revoked: ${reason}`);
   }
 
   ended(reason: string, how?: { readonly isPassing: boolean }): void {
-    this.told.push(`${how?.isPassing === true ? "paused" : "ended"}: ${reason}`);
+    this.notifications.push(`${how?.isPassing === true ? "paused" : "ended"}: ${reason}`);
   }
 }
 
@@ -90,7 +90,7 @@ export class TopicShards {
 
   async move(topic: string, shard: number, namespace = "global"): Promise<void> {
     this.all.shards(0).moveTopic({ namespace, topic, shard });
-    assert.equal(await this.moved(), undefined);
+    assert.equal(await this.waitForMove(), undefined);
   }
 
   /** Creates the topic if necessary and moves partition i to shard `homes[i]`. */
@@ -99,7 +99,7 @@ export class TopicShards {
     for (const shard of new Set(homes)) {
       const partitions = partitionsOn(homes, shard);
       this.all.shards(0).moveTopic({ namespace: "global", topic, shard, partitions });
-      assert.equal(await this.moved(), undefined);
+      assert.equal(await this.waitForMove(), undefined);
     }
   }
 
@@ -113,7 +113,7 @@ export class TopicShards {
   }
 
   /** Waits for the current move to finish, and returns its error message if it failed. */
-  async moved(): Promise<string | undefined> {
+  async waitForMove(): Promise<string | undefined> {
     const placer = must(this.all.shards(0).topics.placer);
     for (let ms = 0; placer.isMoving; ms++) {
       assert.ok(ms < 60_000, "The move hangs");

@@ -20,7 +20,7 @@ export class StoppedNode {
   readonly random = new SeededRandom(1);
   readonly disk = new SimulatedDisk(this.random);
   readonly logs: Log[] = [];
-  readonly said: string[] = [];
+  readonly logged: string[] = [];
   readonly #streams = [new SimulatedStream(), new SimulatedStream()];
   readonly #trees = [new MemoryTreeStorage(), new MemoryTreeStorage()];
 
@@ -39,7 +39,7 @@ export class StoppedNode {
 
   get parts() {
     const { disk, clock, random } = this;
-    const say = (message: string): void => void this.said.push(message);
+    const say = (message: string): void => void this.logged.push(message);
     const openStore = async (path: string) => this.store(path.includes("shards") ? 1 : 0);
     return { disk, clock, random, openStore, memtableBytesMax: 10_000, info: say, warn: say };
   }

@@ -49,7 +49,7 @@ export class TcpRelay {
   }
 
   /** Starts discarding all data, without closing any connection. */
-  vanish(): void {
+  blackhole(): void {
     this.#hasVanished = true;
     for (const socket of this.#sockets) {
       socket.unpipe();

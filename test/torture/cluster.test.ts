@@ -125,15 +125,15 @@ async function torture(context: TestContext, program: string, seed: number): Pro
   const { faults } = run;
   try {
     await run.run(rounds(8_000, 60_000));
-    const rows = await world.endRows();
+    const rows = await world.stopAndHashRows();
     assert.deepEqual(rows, [rows[0], rows[0], rows[0]], "All nodes must have the same rows");
     const { registers, transactions, events } = run;
     const counts = { registers: registers.answered, transactions: transactions.committed };
     context.diagnostic(`seed ${seed}: ${JSON.stringify({ ...counts, ...events.counts })}`);
-    context.diagnostic(faults.told);
+    context.diagnostic(faults.timeline);
   } catch (error) {
     const told = error instanceof Error ? error : new Error(String(error));
-    told.message += `\n== faults\n${faults.told}\n${await world.logs()}`;
+    told.message += `\n== faults\n${faults.timeline}\n${await world.logs()}`;
     throw told;
   } finally {
     await world.close();

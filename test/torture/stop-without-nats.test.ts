@@ -32,7 +32,7 @@ test("nodes that have just lost the NATS servers stop in time", async (t) => {
     client.ask("SET k 1");
     await client.line();
     return async () => {
-      must(ways.get(node.name)).vanish();
+      must(ways.get(node.name)).blackhole();
       client.ask("SET k 2");
       const startMs = performance.now();
       const { code, stderr } = await node.stop();

@@ -84,7 +84,7 @@ export async function writeCommands(link: RespLink): Promise<void> {
     ["BUCKET.INSERT", "streets", "DOCS", '{"name": "Aaboulevard"}', '{"name": "Aa\u0301gade"}'],
     ["ACL", "SETUSER", "ann", "on", ">secret", "~key:*", "+@read"],
   ];
-  for (const command of commands) await link.ask(command);
+  for (const command of commands) await link.request(command);
 }
 
 export async function checkFormat2(db: CoreDatabase): Promise<void> {

@@ -61,7 +61,7 @@ async function withClients(
   const mongo = await MongoClient.connect(`mongodb://${server.ready.mongo}/?directConnection=true`);
   const link = await RespLink.open({ host: "127.0.0.1", port: server.respPort });
   try {
-    await use({ db, shop: mongo.db("shop"), ask: (...words) => link.ask(words).then(String) });
+    await use({ db, shop: mongo.db("shop"), ask: (...words) => link.request(words).then(String) });
   } finally {
     link.close();
     await Promise.all([db.close(), mongo.close()]);

@@ -27,7 +27,7 @@ export async function writeAdminState(engine: Engine): Promise<void> {
   await events.schedule({ topic: "leap", name: "day", cron: "0 3 29 2 *", payload: "x" });
   await events.runSchedule("leap", "day");
   await limits.set({ kind: "namespaces", name: "global" }, { pendingEvents: 7000 });
-  await users.changes.note({ name: "ann" }, { operation: "paused the topic" });
+  await users.changes.record({ name: "ann" }, { operation: "paused the topic" });
   await engine.keys.set("token", (await users.logins.begin("default", undefined)).token);
 }
 
@@ -39,7 +39,7 @@ export async function checkAdminState(engine: Engine): Promise<void> {
     (await webhooks.list(caller)).map((each) => each.url),
     [url],
   );
-  const life = await monitor.life(topic, "dead");
+  const life = await monitor.eventDetails(topic, "dead");
   assert.match(JSON.stringify(life?.history), /broken/);
   assert.deepEqual(
     (await monitor.deadErrors({})).errors.map(({ count }) => count),

@@ -33,7 +33,7 @@ export class LiveLogCopier {
    * already been trimmed.
    */
   async copy(to: string, applied: number): Promise<number> {
-    await this.#segments.look();
+    await this.#segments.poll();
     const { indexes } = this.#segments;
     const [first = 0] = indexes;
     if (first > applied + 1) {
@@ -52,7 +52,7 @@ export class LiveLogCopier {
   /** Records the last index of the copied log, as a clean close does. */
   async #writeEnd(to: string, last: number): Promise<number> {
     const end = await LogEndFile.open(this.#disk, to);
-    end.reached(last);
+    end.recordDurableIndex(last);
     await end.finish();
     return last;
   }

@@ -32,7 +32,7 @@ export async function downloadBackup(
   const code = status === 401 || status === 403 ? "PERMISSION_DENIED" : "UNAVAILABLE";
   throw new CronosError(
     code,
-    `${client.shown} answers ${status}: ${extractErrorMessage(await answer.text())}`,
+    `${client.displayAddress} answers ${status}: ${extractErrorMessage(await answer.text())}`,
   );
 }
 

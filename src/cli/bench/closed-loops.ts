@@ -50,7 +50,7 @@ export function commandLoops(links: readonly RespLink[], pipeline: PipelineFacto
   return links.map((link) => async () => {
     const replies = await link.run(pipeline());
     const refused = replies.find((reply) => reply instanceof RespError);
-    if (refused !== undefined) throw link.refusal(refused);
+    if (refused !== undefined) throw link.toError(refused);
     return replies.length;
   });
 }

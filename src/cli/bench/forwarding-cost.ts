@@ -44,14 +44,14 @@ export async function measureForwardingCost(
   assert(portOf(tag) !== portOf(otherTag), "The tags must be on two shards");
   const measure = async (clients: Clients): Promise<ForwardingCost> => {
     for (const link of ways.flatMap((way) => clients[way])) {
-      await link.ask(["SESSION.ATTRIBUTE", "SET", "routing", "server"]);
+      await link.request(["SESSION.ATTRIBUTE", "SET", "routing", "server"]);
     }
     // Write all keys first, so that each GET finds a value however short the run is.
     const all = Array.from({ length: BENCH_KEY_COUNT }, (_, at) => [
       `${tag}key:${at}`,
       BENCH_VALUE,
     ]);
-    await must(clients.directUs[0]).ask(["MSET", ...all.flat()]);
+    await must(clients.directUs[0]).request(["MSET", ...all.flat()]);
     // Measure reads first, or they would be charged for the store's background work after writes.
     const GET = await costOf(clients, timing, () => ["GET", tag + randomBenchKey()]);
     return {
@@ -77,7 +77,7 @@ async function costOf(
   const run = (way: keyof CommandCpuCost, ms: number) =>
     runLoops(ms, commandLoops(clients[way], pipeline));
   const used = async () =>
-    parseCpuMicros(String(await must(clients.observer[0]).ask(["INFO", "cpu"])));
+    parseCpuMicros(String(await must(clients.observer[0]).request(["INFO", "cpu"])));
   for (const way of ways) await run(way, timing.warmUpMs / ways.length);
   const sums = { directUs: { us: 0, count: 0 }, forwardedUs: { us: 0, count: 0 } };
   for (let turn = 0; turn < ROUNDS; turn++) {

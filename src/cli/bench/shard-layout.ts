@@ -40,7 +40,7 @@ export async function fetchKeyPortLookup(
   server: BenchServerAddresses,
 ): Promise<(key: string) => number> {
   const link = await RespLink.open(parseRespAddress(server.resp));
-  const reply = await link.ask(["CLUSTER", "SLOTS"]).finally(() => link.close());
+  const reply = await link.request(["CLUSTER", "SLOTS"]).finally(() => link.close());
   const rows = reply as readonly SlotsRow[];
   return (key) => {
     const slot = keySlot(Buffer.from(key));

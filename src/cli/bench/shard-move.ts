@@ -89,7 +89,7 @@ async function fill(link: RespLink, keys: readonly string[]): Promise<void> {
   for (let at = 0; at < keys.length; at += FILL_BATCH_SIZE) {
     const some = keys.slice(at, at + FILL_BATCH_SIZE);
     // The values are random so that the file system cannot compress them.
-    await link.ask(["MSET", ...some.flatMap((key) => [key, randomBytes(VALUE_BYTES)])]);
+    await link.request(["MSET", ...some.flatMap((key) => [key, randomBytes(VALUE_BYTES)])]);
   }
 }
 

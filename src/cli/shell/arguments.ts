@@ -38,7 +38,7 @@ export class ParsedArguments {
   }
 
   /** Returns the text of a required positional argument. */
-  needed(name: ParameterName): string {
+  required(name: ParameterName): string {
     const text = this.text(name);
     assert(text !== undefined, `The word must have ${name} as a place`);
     return text;

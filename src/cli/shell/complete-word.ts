@@ -35,7 +35,7 @@ export async function completeBuiltinArguments(
 ): Promise<string[]> {
   const reader = new ArgumentReader(word, { now: Date.now(), zone: run.zone });
   reader.read(tokens);
-  const { given, unfinished, freePlaces } = reader;
+  const { given, unfinished, freePositionals: freePlaces } = reader;
   const valuesFor = async (name: ParameterName): Promise<readonly string[]> => {
     // A new event needs a new id, so do not offer existing ids.
     if (word.name === "publish" && name === "id") return [];

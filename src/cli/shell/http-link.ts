@@ -33,7 +33,7 @@ export class ShellHttpClient extends HttpClient {
   /** Throws INVALID_ARGUMENT if `address` is not a valid HTTP address. */
   constructor(address: string) {
     super(address, { pool: { keepAlive: true, maxSockets: SOCKETS_MAX, timeout: IDLE_MS_MAX } });
-    this.shown = this.url.host;
+    this.displayAddress = this.url.host;
   }
 
   /**
@@ -50,7 +50,7 @@ export class ShellHttpClient extends HttpClient {
     if (answer.ok || status === asked.alsoTaken) return answer;
     const reason = extractErrorMessage(await answer.text()).slice(0, REASON_CHARS_MAX);
     const isOurs = headers["content-type"]?.includes("json") === true && reason !== "";
-    const message = isOurs ? reason : `${this.shown} answers with the status ${status}`;
+    const message = isOurs ? reason : `${this.displayAddress} answers with the status ${status}`;
     const seconds = Number(headers["retry-after"]);
     if (Number.isNaN(seconds)) throw new ServerError(message, status);
     const when = message.includes("retry after") ? "" : ` (try again in ${seconds} s)`;
@@ -62,7 +62,9 @@ export class ShellHttpClient extends HttpClient {
     try {
       return JSON.parse(text) as Body;
     } catch {
-      throw new ConnectionError(`${this.shown} does not answer with JSON: is it CronosDB?`);
+      throw new ConnectionError(
+        `${this.displayAddress} does not answer with JSON: is it CronosDB?`,
+      );
     }
   }
 }

@@ -90,7 +90,7 @@ export class Interpreter implements ShellControl {
   }
 
   async editLast(run: CommandContext): Promise<void> {
-    if (!run.screen.hasPerson) throw usageError("\\e needs a terminal");
+    if (!run.screen.isInteractive) throw usageError("\\e needs a terminal");
     const text = await editText(run.session, this.lastCommand);
     await run.screen.print([text.trimEnd()], "dim");
     await this.#runScript([text], undefined, (command) => command(run));

@@ -120,7 +120,7 @@ export class Keyboard {
   }
 
   /** Discards the keys that were typed ahead. Returns true if there were any. */
-  dropAhead(): boolean {
+  discardTypeAhead(): boolean {
     const had = this.#presses.size > 0;
     this.#presses = new Fifo();
     return had;
@@ -151,7 +151,7 @@ export class Keyboard {
     if (isSecondHalf) return;
     if (!this.#isEditing && text === "\x1a") return this.#suspend();
     if (text === "\x03") {
-      this.dropAhead();
+      this.discardTypeAhead();
       if (!this.#isEditing) return this.#interrupt();
     }
     this.#presses.push({ text: text ?? "", key });

@@ -34,7 +34,7 @@ test("the prompt asks for a password, and does not show it", async (t) => {
   const { machine } = await shellFixture(t, { requirepass: "s3cret" });
   const terminal = machine({ size: { columns: 80, rows: 24 } });
   const status = terminal.run("shell");
-  await terminal.shown(/Password of default: $/);
+  await terminal.waitForOutput(/Password of default: $/);
   await terminal.type("wrong\r", /Password of default: $/);
   await terminal.type("s3crex\x7ft\r", /global> $/);
   assert.equal(await terminal.enter("BEGIN"), "OK");

@@ -63,7 +63,7 @@ export class Prompt {
     if (version === undefined) throw new ConnectionError(`${link.url.host} is not CronosDB`);
     await this.#logIn(run);
     const user = link.login?.user ?? "default";
-    const line = `CronosDB ${version} at ${link.url.host}, user ${user}, times in ${zone.town}`;
+    const line = `CronosDB ${version} at ${link.url.host}, user ${user}, times in ${zone.city}`;
     await screen.print([safeLine(line)]);
     screen.note("Type help to see what there is, and exit to leave");
   }
@@ -140,7 +140,7 @@ export class Prompt {
     if (text !== "") screen.note(text, error instanceof Interrupted ? "dim" : "red");
     // Stop at the first failure, as a script does. Commands pasted after a failed BEGIN must not
     // run outside the transaction.
-    if (keyboard.dropAhead()) screen.note("The remaining input was not run");
+    if (keyboard.discardTypeAhead()) screen.note("The remaining input was not run");
   }
 
   #promptText(): string {

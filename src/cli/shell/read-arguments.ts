@@ -111,7 +111,7 @@ export class ArgumentReader {
     this.#positionals = positionalsOf(word);
   }
 
-  get freePlaces(): readonly PositionalParameter[] {
+  get freePositionals(): readonly PositionalParameter[] {
     return this.#positionals;
   }
 

@@ -50,7 +50,7 @@ test("Ctrl-C ends a subscription or a blocking command, but not the shell", asyn
   const shell = await prompt();
   await shell.type("SUBSCRIBE news\r", /subscribe {2}news {2}1\n/);
   await output(["shell", "-c", String.raw`PUBLISH news "hi\x1b[2J"`]);
-  await shell.shown(/message {2}news {2}hi\\x1b\[2J\n/);
+  await shell.waitForOutput(/message {2}news {2}hi\\x1b\[2J\n/);
   await shell.type("\x03", /> $/);
   shell.stdin.write("ZWATCH k\r");
   const clients = () => output(["shell", "-c", "INFO clients"]);

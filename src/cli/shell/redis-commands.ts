@@ -76,7 +76,7 @@ export class RedisCommands {
     const before = link.login;
     link.login = login;
     try {
-      await run.ask({ ...commandRequest(["PING"]), query: { namespace: undefined } });
+      await run.request({ ...commandRequest(["PING"]), query: { namespace: undefined } });
     } catch (error) {
       // A user who may not run PING has still given the right password.
       if (!(error instanceof ServerError && error.status === 403)) {
@@ -151,7 +151,7 @@ export class RedisCommands {
     const tell = (push: JsonReply): Promise<void> =>
       run.screen.print([formatPushMessage(push, run.format)]);
     try {
-      const reply = await connection.ask(words, run.signal, tell);
+      const reply = await connection.request(words, run.signal, tell);
       this.#trackState(name, true);
       return reply;
     } catch (error) {
@@ -196,7 +196,7 @@ export async function runRedisOverHttp(
   run: CommandContext,
   words: readonly (Buffer | string)[],
 ): Promise<JsonReply> {
-  return (await run.ask<{ reply: JsonReply }>(commandRequest(words))).reply;
+  return (await run.request<{ reply: JsonReply }>(commandRequest(words))).reply;
 }
 
 function commandRequest(words: readonly (Buffer | string)[]) {

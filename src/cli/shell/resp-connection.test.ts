@@ -31,9 +31,12 @@ test("RespConnection distinguishes pushes from replies, and closes on abort", as
   const start = { host: "127.0.0.1", port, isTls: false, login: undefined, namespace: undefined };
   const connection = await RespConnection.open(start, stop.signal);
   const pushes: unknown[] = [];
-  assert.equal(await connection.ask(["A"], stop.signal, async (push) => void pushes.push(push)), 1);
+  assert.equal(
+    await connection.request(["A"], stop.signal, async (push) => void pushes.push(push)),
+    1,
+  );
   assert.deepEqual(pushes, [["note"]]);
-  await assert.rejects(connection.ask(["B"], stop.signal), { message: "ERR no" });
-  await assert.rejects(connection.ask(["C"], stop.signal), { message: "Stopped" });
-  await assert.rejects(connection.ask(["D"], new AbortController().signal), ConnectionError);
+  await assert.rejects(connection.request(["B"], stop.signal), { message: "ERR no" });
+  await assert.rejects(connection.request(["C"], stop.signal), { message: "Stopped" });
+  await assert.rejects(connection.request(["D"], new AbortController().signal), ConnectionError);
 });

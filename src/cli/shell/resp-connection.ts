@@ -51,13 +51,16 @@ export class RespConnection {
     const timer = setTimeout(() => link.close("no answer"), CONNECT_MS_MAX);
     try {
       const auth = login === undefined ? [] : ["AUTH", login.user, login.password];
-      await connection.ask(["HELLO", "3", ...auth, "SETNAME", "shell"], signal);
-      if (namespace !== undefined) await connection.ask(["NAMESPACE", "USE", namespace], signal);
+      await connection.request(["HELLO", "3", ...auth, "SETNAME", "shell"], signal);
+      if (namespace !== undefined)
+        await connection.request(["NAMESPACE", "USE", namespace], signal);
       for (const attribute of jsonSessionAttributes) {
-        await connection.ask(["SESSION.ATTRIBUTE", "SET", ...attribute], signal).catch((error) => {
-          // A user who may not set session attributes can still run other commands.
-          if (!(error instanceof ServerError)) throw error;
-        });
+        await connection
+          .request(["SESSION.ATTRIBUTE", "SET", ...attribute], signal)
+          .catch((error) => {
+            // A user who may not set session attributes can still run other commands.
+            if (!(error instanceof ServerError)) throw error;
+          });
       }
       return connection;
     } catch (error) {
@@ -77,7 +80,7 @@ export class RespConnection {
    * Sends a command and returns its reply. Earlier push messages go to `onPush`. An error reply is
    * thrown as a ServerError.
    */
-  async ask(
+  async request(
     command: readonly (Buffer | string)[],
     signal: AbortSignal,
     onPush?: (push: JsonReply) => Promise<void>,

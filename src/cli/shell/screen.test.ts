@@ -12,7 +12,7 @@ test("Screen shows one page, and more when the user asks", async () => {
   const session = new ShellSession(machine, {});
   const printing = session.run(({ screen }) => screen.print(lines));
   const numbers = (text: string): string => text.match(/\d+/g)?.join() ?? "";
-  assert.equal(numbers(await machine.shown(/stop --/)), "0,1,2,3");
+  assert.equal(numbers(await machine.waitForOutput(/stop --/)), "0,1,2,3");
   assert.equal(numbers(await machine.type("\r", /stop --/)), "4");
   assert.equal(numbers(await machine.type(" ", /stop --/)), "5,6,7,8");
   machine.stdin.write("q");

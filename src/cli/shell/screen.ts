@@ -30,7 +30,7 @@ export class Screen {
   }
 
   /** True if both standard input and standard output are terminals. */
-  get hasPerson(): boolean {
+  get isInteractive(): boolean {
     return this.#machine.stdin.isTTY === true && this.#machine.stdout.isTTY === true;
   }
 
@@ -47,7 +47,7 @@ export class Screen {
   /** Resets the pager and the abort signal at the start of a command. */
   begin(signal: AbortSignal): void {
     this.#signal = signal;
-    this.#rowsLeft = this.hasPerson ? this.rows - 1 : Infinity;
+    this.#rowsLeft = this.isInteractive ? this.rows - 1 : Infinity;
   }
 
   end(): void {
@@ -92,8 +92,8 @@ export class Screen {
   }
 
   /** Writes a note only if the session is interactive. */
-  tell(text: string): void {
-    if (this.hasPerson) this.note(text);
+  noteIfInteractive(text: string): void {
+    if (this.isInteractive) this.note(text);
   }
 
   /** Shows a progress line that the next output replaces. Pass undefined to remove it. */
@@ -117,7 +117,7 @@ export class Screen {
   }
 
   clear(): void {
-    if (this.hasPerson) this.#machine.stdout.write("\x1b[H\x1b[2J");
+    if (this.isInteractive) this.#machine.stdout.write("\x1b[H\x1b[2J");
   }
 
   async #write(text: string): Promise<void> {

@@ -55,7 +55,7 @@ export class ShellSession {
    * The prefix for commands suggested in messages: "cronosdb " on the command line, and empty at
    * the prompt.
    */
-  wordPrefix = "";
+  commandPrefix = "";
   /** True if standard input supplies the commands, so it cannot supply a payload. */
   isInputTaken = false;
   #running: AbortController | undefined;
@@ -150,7 +150,7 @@ export class CommandContext implements OutputContext {
   }
 
   /** True if --yes was given, so confirmations are skipped. */
-  get isSure(): boolean {
+  get skipsConfirmation(): boolean {
     return this.#flags.isSure === true || this.session.options.yes === true;
   }
 
@@ -161,7 +161,7 @@ export class CommandContext implements OutputContext {
   async get<Body>(path: string, query: QueryParameters = {}): Promise<Body> {
     for (let tries = 1; ; tries++) {
       try {
-        return await this.ask({ path, query });
+        return await this.request({ path, query });
       } catch (error) {
         const waitMs =
           error instanceof ServerError && error.status === 429 ? error.waitMs : undefined;
@@ -172,11 +172,11 @@ export class CommandContext implements OutputContext {
   }
 
   post<Body>(path: string, body?: object): Promise<Body> {
-    return this.ask({ method: "POST", path, body });
+    return this.request({ method: "POST", path, body });
   }
 
   /** Sends a request to an /api route in the session's namespace, and returns the parsed JSON. */
-  ask<Body>(request: Omit<ShellRequest, "signal">): Promise<Body> {
+  request<Body>(request: Omit<ShellRequest, "signal">): Promise<Body> {
     const { link, namespace } = this.session;
     return link.json({ ...request, query: { namespace, ...request.query }, signal: this.signal });
   }
@@ -186,8 +186,8 @@ export class CommandContext implements OutputContext {
    * there is no terminal.
    */
   async confirm(sentence: string): Promise<void> {
-    if (this.isSure) return;
-    if (!this.screen.hasPerson)
+    if (this.skipsConfirmation) return;
+    if (!this.screen.isInteractive)
       throw usageError(`${sentence} Nothing was done: add --yes to run it`);
     this.screen.progress(undefined);
     const answer = await this.session.keyboard.answer(`${safeLine(sentence)} Continue? [y/N] `);

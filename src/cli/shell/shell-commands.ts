@@ -44,7 +44,7 @@ export const metaCommands: readonly MetaCommand[] = [
       if (format === undefined)
         throw invalidField("format", rest, describeValidNames(rest, outputFormats));
       session.format = format;
-      screen.tell(`Results are written as ${format}`);
+      screen.noteIfInteractive(`Results are written as ${format}`);
     },
   },
   {
@@ -53,7 +53,7 @@ export const metaCommands: readonly MetaCommand[] = [
     summary: "Expanded output: one column per line, untruncated",
     run({ session, screen }, rest) {
       session.isExpanded = switched(rest, session.isExpanded);
-      screen.tell(session.isExpanded ? "A column a line" : "A row a line");
+      screen.noteIfInteractive(session.isExpanded ? "A column a line" : "A row a line");
     },
   },
   {
@@ -62,7 +62,7 @@ export const metaCommands: readonly MetaCommand[] = [
     summary: "Show how long each command takes",
     run({ session, screen }, rest) {
       session.isTimed = switched(rest, session.isTimed);
-      screen.tell(`Timing is ${session.isTimed ? "on" : "off"}`);
+      screen.noteIfInteractive(`Timing is ${session.isTimed ? "on" : "off"}`);
     },
   },
   {
@@ -71,7 +71,7 @@ export const metaCommands: readonly MetaCommand[] = [
     summary: "Set the time zone, such as Berlin or UTC",
     run({ session, screen }, rest) {
       if (rest !== "") session.zone = ShellTimeZone.named(unquoted(rest));
-      screen.tell(`Times are in ${session.zone.name}`);
+      screen.noteIfInteractive(`Times are in ${session.zone.name}`);
     },
   },
   {

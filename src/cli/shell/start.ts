@@ -21,7 +21,7 @@ export function startBuiltin(
   { word, args }: { readonly word: BuiltinCommand; readonly args: readonly string[] },
 ): Promise<number> {
   return inSession(machine, options, (session) => {
-    session.wordPrefix = "cronosdb ";
+    session.commandPrefix = "cronosdb ";
     return session.run((run) => runBuiltin(run, word, args));
   });
 }
@@ -33,7 +33,7 @@ export function startShell(machine: ShellProcess, options: ShellOptions): Promis
     const { command } = options;
     session.isInputTaken = command === undefined;
     try {
-      if (command === undefined && session.screen.hasPerson) {
+      if (command === undefined && session.screen.isInteractive) {
         const { Prompt } = await import("./prompt.ts");
         await new Prompt(session, interpreter).run();
         if (interpreter.redis.transaction)

@@ -62,7 +62,7 @@ test("typedTime() rejects ambiguous input", () => {
 
 test("ShellTimeZone.named() accepts city names but not abbreviations", () => {
   assert.equal(ShellTimeZone.named("new york").name, "America/New_York");
-  assert.equal(ShellTimeZone.named("utc").town, "UTC");
+  assert.equal(ShellTimeZone.named("utc").city, "UTC");
   assert.throws(() => ShellTimeZone.named("Berln"), /did you mean Berlin\?/);
   assert.throws(() => ShellTimeZone.named("BST"), /Invalid zone BST/);
 });

@@ -51,7 +51,7 @@ export async function withReconnect(
   const link: { hasBegun: boolean; lostAt?: number | undefined } = { hasBegun: false };
   const begun = (): void => {
     if (link.lostAt !== undefined) screen.note("Connected again");
-    else screen.tell("Waiting for messages; press Ctrl-C to stop");
+    else screen.noteIfInteractive("Waiting for messages; press Ctrl-C to stop");
     Object.assign(link, { hasBegun: true, lostAt: undefined });
   };
   screen.stopPaging();

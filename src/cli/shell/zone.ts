@@ -49,7 +49,7 @@ export class ShellTimeZone {
   }
 
   /** The city part of the zone's name, such as "Berlin". */
-  get town(): string {
+  get city(): string {
     return cityOfTimeZone(this.name).replaceAll("_", " ");
   }
 

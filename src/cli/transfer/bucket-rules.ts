@@ -21,13 +21,13 @@ export async function bucketRules(
 ): Promise<DocumentRules | undefined> {
   const path = bucketPath(bucket);
   const query = { namespace };
-  const answer = await link.ask(path, { query });
+  const answer = await link.request(path, { query });
   const text = await answer.text();
   if (answer.status === 403) {
     noteUncheckedRules(tally, ["existing _ids, unique indexes and validators (no access)"]);
   }
   if (answer.status === 403 || answer.status === 404) return undefined;
-  if (!answer.ok) throw link.refusal(answer.status, text);
+  if (!answer.ok) throw link.toError(answer.status, text);
   const parse = (json: string) => parseExtendedDocument(json, { isQuery: true });
   const listed = parse(await link.text(`${path}/indexes`, { query })).get("indexes");
   const indexes = (isArray(listed) ? listed.filter(isDocument) : [])

@@ -9,9 +9,9 @@ test("readJobStates() reads all pages of the results and errors of children", as
     "HSCAN p:processed 7": ["0", ["c:1", "", "c:2", "[1]"]],
     "HSCAN p:failed 0": ["0", ["c:3", 'no "x"']],
   };
-  const link: Pick<RespLink, "run" | "ask"> = {
+  const link: Pick<RespLink, "run" | "request"> = {
     run: async () => [2, 0, 0, 1],
-    ask: async (command) => {
+    request: async (command) => {
       const [cursor = "", texts = []] = pages[command.join(" ")] ?? [];
       return [Buffer.from(cursor), texts.map((text) => Buffer.from(text))];
     },

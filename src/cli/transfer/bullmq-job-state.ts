@@ -56,7 +56,7 @@ export async function readJobStates(from: RespLink, jobs: readonly string[]): Pr
       ["EXISTS", `${key}:logs`],
     ]),
   );
-  for (const reply of replies) if (reply instanceof RespError) throw from.refusal(reply);
+  for (const reply of replies) if (reply instanceof RespError) throw from.toError(reply);
   const states: JobState[] = [];
   for (const [at, key] of jobs.entries()) {
     const children = replies[2 * at] === 0 ? {} : await childrenOf(from, key);
@@ -75,7 +75,7 @@ async function childrenOf(from: RespLink, job: string): Promise<Omit<JobState, "
     const members = new Map<string, string>();
     let cursor = "0";
     do {
-      const page = await from.ask(["HSCAN", `${job}:${end}`, cursor]);
+      const page = await from.request(["HSCAN", `${job}:${end}`, cursor]);
       const [next, texts] = page as readonly [Buffer, readonly Buffer[]];
       cursor = String(next);
       for (let at = 0; at < texts.length; at += 2) {

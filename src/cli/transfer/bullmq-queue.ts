@@ -80,13 +80,13 @@ export class BullmqQueue {
   }
 
   static async open(link: RespLink, prefix: string, name: string): Promise<BullmqQueue> {
-    const script = String(await link.ask(["SCRIPT", "LOAD", addScript]));
+    const script = String(await link.request(["SCRIPT", "LOAD", addScript]));
     return new BullmqQueue(link, `${prefix}:${name}:`, script);
   }
 
   async pause(): Promise<void> {
     const keys = ["meta", "wait", "paused"].map((name) => `${this.#keys}${name}`);
-    await this.#link.ask(["EVAL", pauseScript, keys.length, ...keys]);
+    await this.#link.request(["EVAL", pauseScript, keys.length, ...keys]);
   }
 
   /** Returns the data of each job, or undefined for a job that does not exist. */

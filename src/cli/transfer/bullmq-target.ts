@@ -89,11 +89,11 @@ export class BullmqTarget {
   async putSchedule(topic: string, name: string, schedule: object): Promise<string | undefined> {
     if (this.#isDryRun) return undefined;
     const request = { method: "PUT", headers: json, body: JSON.stringify(schedule) } as const;
-    const answer = await this.#link.ask(pathOf(topic, "schedules", name), request);
+    const answer = await this.#link.request(pathOf(topic, "schedules", name), request);
     const text = await answer.text();
     if (answer.ok) return undefined;
     if (answer.status === 400) return extractErrorMessage(text);
-    throw this.#link.refusal(answer.status, text);
+    throw this.#link.toError(answer.status, text);
   }
 
   /**
@@ -121,11 +121,11 @@ export class BullmqTarget {
    */
   async #find<Found>(path: string, query = {}): Promise<Found | undefined> {
     try {
-      const answer = await this.#link.ask(path, { query });
+      const answer = await this.#link.request(path, { query });
       const text = await answer.text();
       if (answer.ok) return JSON.parse(text) as Found;
       if (answer.status === 404 || answer.status === 403) return undefined;
-      throw this.#link.refusal(answer.status, text);
+      throw this.#link.toError(answer.status, text);
     } catch (error) {
       if (!this.#isDryRun || !isCronosError(error, "UNAVAILABLE")) throw error;
       this.#tally.note(`${error.message}. The dry run assumes an empty server`);

@@ -69,14 +69,14 @@ test("a key import can be resumed, from a dump and from a server", async (t) => 
   const { resp } = await startInProcessServer(t);
   const link = await openCronosRespClient({ resp }, { createsNamespace: false });
   t.after(() => link.close());
-  await link.ask(["MSET", ...Array.from({ length: 1_200 }, (_, at) => [`k${at}`, at]).flat()]);
+  await link.request(["MSET", ...Array.from({ length: 1_200 }, (_, at) => [`k${at}`, at]).flat()]);
   const dump = fileOf(t, 0, String);
   await runAndSummarize((tally) => exportRedis(dump, { resp }, tally));
   for (const [namespace, source] of Object.entries({ dump, server: `redis://${resp}` })) {
     const run = (tally: TransferTally) => importRedis(source, { resp, namespace }, tally);
     const [, rest] = await interruptAndResume(run, 2);
     assert.ok(rest >= 200 && rest <= 700, `${namespace}: ${rest}`);
-    await link.ask(["NAMESPACE", "USE", namespace]);
-    assert.equal(await link.ask(["DBSIZE"]), 1_200);
+    await link.request(["NAMESPACE", "USE", namespace]);
+    assert.equal(await link.request(["DBSIZE"]), 1_200);
   }
 });

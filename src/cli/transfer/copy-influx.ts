@@ -117,7 +117,7 @@ async function predictPoints(
   place: MeasurementInPolicy,
   tally: TransferTally,
 ): Promise<void> {
-  const rules = await planned.of(place, place.measurement);
+  const rules = await planned.rulesFor(place, place.measurement);
   // A new database has the source's shard groups, so types cannot conflict.
   const mayRefuse = rules.oldest > -Infinity || (await planned.exists(place.database));
   for await (const { lines } of readPointsByTime(from, place, undefined)) {

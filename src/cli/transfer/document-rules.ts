@@ -72,7 +72,7 @@ export class DocumentRules {
   /**
    * Returns the validator's error for the document, if any. The server checks this before the _id.
    */
-  invalidity(document: Buffer): string | undefined {
+  validationError(document: Buffer): string | undefined {
     if (this.#validator?.matches(document) !== false) return undefined;
     const { text } = explainMismatch(subdocumentOf(this.#given.options, "validator"), document);
     return `Document failed validation: ${text}`;

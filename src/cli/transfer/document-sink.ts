@@ -134,7 +134,8 @@ export class DocumentSink {
       if (rules?.isEmpty === false) {
         const bytes = encodeDocument(document);
         const isNew = stored?.has(idKey(document)) !== true;
-        const fault = rules.invalidity(bytes) ?? (isNew ? await rules.conflict(bytes) : undefined);
+        const fault =
+          rules.validationError(bytes) ?? (isNew ? await rules.conflict(bytes) : undefined);
         if (fault !== undefined) {
           this.#tally.refuse(must(places[at]), fault);
           continue;
@@ -233,9 +234,9 @@ export async function sendDocuments(
   const path = `${bucketPath(bucket)}/documents`;
   const text = `${lines.join("\n")}\n`;
   const headers = { "content-type": "application/x-ndjson" };
-  const answer = await link.ask(path, { query: { namespace }, headers, body: text });
+  const answer = await link.request(path, { query: { namespace }, headers, body: text });
   const body = await answer.text();
-  if (!answer.ok) throw link.refusal(answer.status, extractErrorMessage(body));
+  if (!answer.ok) throw link.toError(answer.status, extractErrorMessage(body));
   const { inserted, errors } = JSON.parse(body) as InsertResponse;
   const taken: number[] = [];
   for (const { index, message } of errors) {

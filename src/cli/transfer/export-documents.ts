@@ -129,16 +129,16 @@ async function* documentLines(
   for await (const line of link.lines(`${path}/documents`, { query })) {
     if (line === "") continue;
     // An error that occurs after the first documents arrives as a line of the response.
-    if (line.startsWith('{"error":{"code":')) throw link.refusal(500, line);
+    if (line.startsWith('{"error":{"code":')) throw link.toError(500, line);
     isEmpty = false;
     yield line;
   }
   if (!isEmpty) return;
   // A missing bucket reads as empty. Check that it exists, so that an empty export does not replace
   // a good file.
-  const answer = await link.ask(path, { query: { namespace } });
+  const answer = await link.request(path, { query: { namespace } });
   const text = await answer.text();
-  if (answer.status === 404) throw link.refusal(answer.status, text);
+  if (answer.status === 404) throw link.toError(answer.status, text);
 }
 
 const typedDate = /\{"\$date":\{"\$numberLong":"(\d+)"\}\}/g;

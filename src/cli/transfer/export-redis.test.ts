@@ -17,8 +17,8 @@ const binary = Buffer.from([0, 255, 13, 10]);
 const lengths = [0, 63, 64, 16_383, 16_384, 300_000];
 
 async function contentOf(link: RespLink): Promise<unknown> {
-  const texts = await link.ask(["MGET", binary, "brief", ...lengths.map((size) => `s${size}`)]);
-  const hash = ((await link.ask(["HGETALL", "large"])) as readonly Buffer[]).map(String);
+  const texts = await link.request(["MGET", binary, "brief", ...lengths.map((size) => `s${size}`)]);
+  const hash = ((await link.request(["HGETALL", "large"])) as readonly Buffer[]).map(String);
   const fields = hash.flatMap((name, at) => (at % 2 === 0 ? `${name}=${hash[at + 1]}` : []));
   const left = await link.run(["brief", "small", "large"].map((key) => ["PTTL", key]));
   const days = left.map((ms) => Math.round(Number(ms) / dayMs) || 0);

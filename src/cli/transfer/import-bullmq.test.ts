@@ -136,8 +136,8 @@ test("importBullmq() keeps repeatable jobs of BullMQ 4 and 5, and their retries"
   const body = JSON.stringify({ cron: overdue.pattern, endAt, payload: "{}" });
   const headers = { "content-type": "application/json" };
   await new TransferHttpClient({ server }).text(path, { method: "PUT", headers, body });
-  const [job] = (await link.ask(["ZRANGE", "bull:v4:delayed", 0, 0])) as Buffer[];
-  await link.ask(["HSET", `bull:v4:${job}`, "data", "[2]"]);
+  const [job] = (await link.request(["ZRANGE", "bull:v4:delayed", 0, 0])) as Buffer[];
+  await link.request(["HSET", `bull:v4:${job}`, "data", "[2]"]);
   assert.match(await run(), /2 skipped .*, 1 refused\nJob .* of v4: another event has its id/);
   assert.match(await ask("schedules?topic=v5"), new RegExp(`"endAt":${endAt}\\b`));
 });
@@ -197,8 +197,8 @@ test("importBullmq() keeps a changed next run, and the results of children", asy
   await queue.close();
   const link = await openRedis(url);
   t.after(() => link.close());
-  await link.ask(["HSET", "bull:q:sum:processed", "bull:c:1", '{"total":42}']);
-  await link.ask(["HSET", "bull:q:large:processed", "bull:c:2", "1".repeat(70_000)]);
+  await link.request(["HSET", "bull:q:sum:processed", "bull:c:1", '{"total":42}']);
+  await link.request(["HSET", "bull:q:large:processed", "bull:c:2", "1".repeat(70_000)]);
   const { http: server } = await startInProcessServer(t);
   const ask = (path: string) => new TransferHttpClient({ server }).text(`/api/v1/${path}`);
   const summary = await runAndSummarize((tally) => importBullmq(url, { server }, tally));

@@ -102,7 +102,7 @@ async function queuesOf(from: RespLink, prefix: string): Promise<string[]> {
   let cursor = "0";
   do {
     const scan = ["SCAN", cursor, "MATCH", pattern, "COUNT", 1000];
-    const [next, keys] = (await from.ask(scan)) as readonly [Buffer, readonly Buffer[]];
+    const [next, keys] = (await from.request(scan)) as readonly [Buffer, readonly Buffer[]];
     cursor = String(next);
     for (const key of keys) names.add(String(key).slice(prefix.length + 1, -":meta".length));
   } while (cursor !== "0");
@@ -119,7 +119,7 @@ interface Source {
  * receives one.
  */
 async function copyPause({ topic, keys }: Source, { from, to, tally }: Parts): Promise<void> {
-  if ((await from.ask(["HEXISTS", `${keys}meta`, "paused"])) !== 1) return;
+  if ((await from.request(["HEXISTS", `${keys}meta`, "paused"])) !== 1) return;
   await to.pause(topic);
   tally.note(`Topic ${topic} is paused, as its queue is`);
 }
@@ -127,10 +127,10 @@ async function copyPause({ topic, keys }: Source, { from, to, tally }: Parts): P
 /** Rejects the parent jobs of flows, which as events would run before their children. */
 async function refuseParents({ topic, keys }: Source, { from, tally }: Parts): Promise<void> {
   const key = `${keys}waiting-children`;
-  const ids = (await from.ask(["ZRANGE", key, 0, PAGE - 1])) as readonly Buffer[];
+  const ids = (await from.request(["ZRANGE", key, 0, PAGE - 1])) as readonly Buffer[];
   const reason = "it waits for the children of its flow, and an event cannot";
   for (const id of ids) tally.refuse(`Job ${String(id)} of ${topic}`, reason);
-  if (ids.length === PAGE) tally.refuseMany(Number(await from.ask(["ZCARD", key])) - PAGE);
+  if (ids.length === PAGE) tally.refuseMany(Number(await from.request(["ZCARD", key])) - PAGE);
 }
 
 interface Job {
@@ -148,7 +148,7 @@ async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], 
       const command = isSorted
         ? ["ZRANGE", `${keys}${state}`, start, start + PAGE - 1, "WITHSCORES"]
         : ["LRANGE", `${keys}${state}`, -start - PAGE, -start - 1];
-      const found = ((await from.ask(command)) as readonly Buffer[]).map(String);
+      const found = ((await from.request(command)) as readonly Buffer[]).map(String);
       if (found.length === 0) break;
       // Workers take jobs from the end of a list.
       if (!isSorted) found.reverse();
@@ -163,7 +163,7 @@ async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], 
         if (at + 1 < jobs.length && bytes + Number(sizes[at + 1]) <= BATCH_BYTES) continue;
         const batch = jobs.slice(first, at + 1);
         const texts = await from.run(batch.map(({ id }) => ["HGETALL", `${keys}${id}`]));
-        for (const reply of texts) if (reply instanceof RespError) throw from.refusal(reply);
+        for (const reply of texts) if (reply instanceof RespError) throw from.toError(reply);
         const read = batch.map((job, place) => ({ ...job, fields: fieldsOf(texts[place]) }));
         // BullMQ 4 puts markers in its lists, which have no job hash.
         yield read.filter(({ fields }) => fields.size > 0);
@@ -183,7 +183,7 @@ async function copyRetries(source: Source, { from, to, tally }: Parts): Promise<
   for await (const jobs of jobsOf(source, from)) {
     for (const { fields } of jobs) retries.add(parseJobOptions(fields));
   }
-  if (retries.isEmpty && (await from.ask(["ZCARD", `${source.keys}repeat`])) === 0) return;
+  if (retries.isEmpty && (await from.request(["ZCARD", `${source.keys}repeat`])) === 0) return;
   const settings = await to.openTopic(source.topic, retries.mostCommon());
   for (const note of retries.notes(source.topic, settings)) tally.note(note);
 }
@@ -193,7 +193,7 @@ async function copyRetries(source: Source, { from, to, tally }: Parts): Promise<
  * whose name is unknown.
  */
 async function noteQueueRules({ topic, keys }: Source, { from, tally }: Parts): Promise<void> {
-  const meta = fieldsOf(await from.ask(["HGETALL", `${keys}meta`]));
+  const meta = fieldsOf(await from.request(["HGETALL", `${keys}meta`]));
   const advice = `of ${topic} is not copied: set it with limitGroup()`;
   if (meta.has("concurrency")) tally.note(`The concurrency ${meta.get("concurrency")} ${advice}`);
   if (meta.has("max")) {
@@ -211,10 +211,10 @@ async function noteQueueRules({ topic, keys }: Source, { from, tally }: Parts): 
 async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<string, NextRun>> {
   const { topic, keys } = source;
   const { from, to, tally } = parts;
-  const active = (await from.ask(["LRANGE", `${keys}active`, 0, -1])) as readonly Buffer[];
+  const active = (await from.request(["LRANGE", `${keys}active`, 0, -1])) as readonly Buffer[];
   for (const id of active) tally.refuse(`Job ${id} of ${topic}`, "it is active in a worker");
   for (const state of ["completed", "failed"]) {
-    const count = Number(await from.ask(["ZCARD", `${keys}${state}`]));
+    const count = Number(await from.request(["ZCARD", `${keys}${state}`]));
     const jobs = pluralize(count, `${state} jobs`);
     if (count > 0) tally.note(`${jobs} of ${topic} ${count === 1 ? "is" : "are"} not copied`);
   }
@@ -280,12 +280,12 @@ async function nextRunOf(
 ): Promise<NextRun | undefined> {
   const key = fields.get("rjk");
   if (key === undefined) return undefined;
-  const next = Number(await from.ask(["ZSCORE", `${keys}repeat`, key]));
+  const next = Number(await from.request(["ZSCORE", `${keys}repeat`, key]));
   if (!id.endsWith(`:${next}`)) return undefined;
   if (at === undefined || isRetry) {
     return { key, fields, eventId: id, isTaken: true, isChanged: false, movedTo: undefined };
   }
-  const own = fieldsOf(await from.ask(["HGETALL", `${keys}repeat:${key}`]));
+  const own = fieldsOf(await from.request(["HGETALL", `${keys}repeat:${key}`]));
   // A run that was overdue when it was added is due at once.
   const planned = Math.max(
     next + repeatOffsetMs(own, fields),
@@ -353,15 +353,15 @@ interface Schedulers extends Source {
 
 async function copySchedulers(source: Schedulers, { from, to, tally }: Parts): Promise<void> {
   const { topic, keys, nextRuns, timeZone } = source;
-  const found = await from.ask(["ZRANGE", `${keys}repeat`, 0, -1, "WITHSCORES"]);
+  const found = await from.request(["ZRANGE", `${keys}repeat`, 0, -1, "WITHSCORES"]);
   const texts = (found as readonly Buffer[]).map(String);
-  const version = String(await from.ask(["HGET", `${keys}meta`, "version"]));
+  const version = String(await from.request(["HGET", `${keys}meta`, "version"]));
   const isBefore6 = !/:(?:[6-9]|\d\d)\./.test(version);
   const rules = texts.length === 0 ? undefined : await to.rulesOf(topic);
   for (let at = 0; at < texts.length; at += 2) {
     const key = texts[at] ?? "";
     const next = Number(texts[at + 1]);
-    const own = fieldsOf(await from.ask(["HGETALL", `${keys}repeat:${key}`]));
+    const own = fieldsOf(await from.request(["HGETALL", `${keys}repeat:${key}`]));
     const { fields: job, isTaken: isNextTaken = false, movedTo } = nextRuns.get(key) ?? {};
     const name = scheduleName(key);
     const content = templateOf(own, job);

@@ -41,12 +41,12 @@ test("importRedis() copies strings and hashes of a running server with their exp
     ["NAMESPACE", "CREATE", "copy"],
     ["NAMESPACE", "USE", "copy"],
   ]);
-  await link.ask(["SET", "h", "another type"]);
+  await link.request(["SET", "h", "another type"]);
   for (const _ of [1, 2]) assert.equal(await run({ namespace: "copy" }), "3 keys written\n");
-  assert.deepEqual(await link.ask(["GET", "a"]), value);
-  const left = Number(await link.ask(["PTTL", "b"]));
+  assert.deepEqual(await link.request(["GET", "a"]), value);
+  const left = Number(await link.request(["PTTL", "b"]));
   assert.ok(left > 9e8 && left <= 1e9, String(left));
-  assert.equal(await link.ask(["HLEN", "h"]), 2500);
+  assert.equal(await link.request(["HLEN", "h"]), 2500);
   await assert.rejects(run({ db: "x" }), /Invalid --db x: expected a number/);
   link.close();
   await listener.close();

@@ -96,7 +96,9 @@ async function* scanPrimaries(
   { wanted, onOther, onLibrary }: Parameters<typeof readRdb>[1],
   checkpoint: Checkpoint,
 ): MarkedKeys {
-  const infos = await Promise.all(primaries.map(async (link) => String(await link.ask(["INFO"]))));
+  const infos = await Promise.all(
+    primaries.map(async (link) => String(await link.request(["INFO"]))),
+  );
   const about = infos.join("\n");
   if (/^number_of_libraries:[1-9]/m.test(about)) onLibrary?.();
   const databases = new Set([wanted ?? 0]);
@@ -109,7 +111,7 @@ async function* scanPrimaries(
   const hasExpiringFields = /,(?:subexpiry|keys_with_volatile_items)=[1-9]/.test(about);
   for (const database of databases) {
     if (wanted === undefined && database > 0) {
-      for (const link of primaries) await link.ask(["SELECT", database]);
+      for (const link of primaries) await link.request(["SELECT", database]);
       yield { database };
     }
     const part = `scan of database ${database} of ${servers}`;

@@ -122,7 +122,7 @@ async function importPoints(job: RowsImport, place: MeasurementRef): Promise<voi
   noteColumns(source, [day], tally);
   const planned = new WriteRules(link);
   await planned.create(place.database);
-  const rules = await planned.of({ database: place.database }, place.measurement);
+  const rules = await planned.rulesFor({ database: place.database }, place.measurement);
   if (!planned.isComplete) tally.note(incompletePredictionNote);
   const merged = await checkOverwrites(series, layout, rules);
   const sink = new SeriesSink({ ...series, layout, rules }, conversions.count);
@@ -194,7 +194,7 @@ async function readRows(
 async function createNamespace(given: RowImportFlags): Promise<void> {
   if (given.namespace === undefined) return;
   const body = { command: ["NAMESPACE", "CREATE", given.namespace] };
-  const answer = await new TransferHttpClient(given).ask("/api/v1/command", { body });
+  const answer = await new TransferHttpClient(given).request("/api/v1/command", { body });
   await answer.text();
 }
 

@@ -22,7 +22,7 @@ export class KeyCommandBuilder {
    * Returns the commands for one chunk. Its elements are in one command or transaction, so a rate
    * limit rejects all or none.
    */
-  of({ key, parts, expiresAt: given, isMore = false }: RedisKey): RespCommand[] {
+  build({ key, parts, expiresAt: given, isMore = false }: RedisKey): RespCommand[] {
     const expiresAt = given === undefined ? undefined : Math.min(given, keyU48Max);
     const [first] = parts;
     if (first?.kind === "string") {

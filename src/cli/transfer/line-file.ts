@@ -105,7 +105,7 @@ export class LineProtocolImporter {
       const place = `Line ${line.line}`;
       if (typeof point === "string") this.#tally.refuse(place, point);
       else {
-        const text = reader.stamped(point);
+        const text = reader.withTimestamp(point);
         (survey.isExpired(target, point) ? expired : current).push({ text, place });
       }
     }

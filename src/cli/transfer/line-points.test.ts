@@ -7,7 +7,7 @@ function stamped(bytes: Buffer, precision: string): string {
   const block = { target: { database: "d", precision }, bytes, points: [place] };
   const reader = new LinePointParser(block, 7_200_500);
   const point = reader.read(place);
-  return typeof point === "string" ? point : reader.stamped(point);
+  return typeof point === "string" ? point : reader.withTimestamp(point);
 }
 
 test("LinePointParser returns each line with a timestamp in the file's unit, or its parse error", () => {

@@ -83,7 +83,7 @@ export class LinePointParser {
   /**
    * Returns the line with an explicit timestamp, so that sending it twice stores only one point.
    */
-  stamped({ parts, time }: LinePoint): string {
+  withTimestamp({ parts, time }: LinePoint): string {
     const count = toUnixNanoseconds(time) / this.#source.precision.ns;
     return `${this.#bytes.toString("utf8", parts.key.start, parts.fields.end)} ${count}`;
   }

@@ -179,7 +179,7 @@ export class LineProtocolPrecheck {
     const { measurement, tags } = series;
     let measured = this.#measurements.get(keyOf(target, series));
     if (measured === undefined) {
-      const rules = await this.#rules.of(target, measurement);
+      const rules = await this.#rules.rulesFor(target, measurement);
       const place = { database: target.database, policy: rules.policy, measurement };
       // The file may refer to the default policy both implicitly and by name.
       measured = this.#measurements.get(keyOf(place, series));

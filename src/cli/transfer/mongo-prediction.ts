@@ -58,7 +58,7 @@ export async function dryRunTarget(
     return fault === undefined;
   };
   const sender: CollectionTarget["sender"] = (batch) => async () => {
-    const valid = batch.filter((each) => passes(each, rules.invalidity(each)));
+    const valid = batch.filter((each) => passes(each, rules.validationError(each)));
     const found = stored && (await compareWithStored(stored.collection(name), valid));
     const taken = new Set(found === undefined ? [] : [...found.same, ...found.different]);
     for (const each of valid) {

@@ -87,7 +87,7 @@ test("a live import predicts and reports all that it leaves out, and keeps -0", 
   ]);
   assert.equal(await run({ dryRun: false }), predicted);
   assert.deepEqual(await queryRows(to, policies), before);
-  const zero = await to.ask("/query", { query: { q: "SELECT v FROM d.p.zero" } });
+  const zero = await to.request("/query", { query: { q: "SELECT v FROM d.p.zero" } });
   assert.match(await zero.text(), /,-0\]/);
   const absent = await run({ dryRun: true, server: `127.0.0.1:${await freePort()}` });
   assert.match(absent, /assumes an empty server\n[^]*3 items written, 1 refused/);

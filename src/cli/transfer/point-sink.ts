@@ -54,7 +54,7 @@ export class PointSink {
       return this.#tally.refuse(first.place, text);
     }
     const refused = refusedIn(reason);
-    if (refused !== undefined && !this.#tally.hasRoom) {
+    if (refused !== undefined && !this.#tally.canListMoreRefusals) {
       this.#tally.refuseMany(refused);
       return this.#tally.wrote(Math.max(0, lines.length - refused));
     }
@@ -73,10 +73,10 @@ export class PointSink {
    */
   async #refusal(target: PointTarget, body: string | Buffer): Promise<string | undefined> {
     const { database: db, policy: rp, precision } = target;
-    const answer = await this.#link.ask("/write", { query: { db, rp, precision }, body });
+    const answer = await this.#link.request("/write", { query: { db, rp, precision }, body });
     const text = await answer.text();
     if (answer.ok) return undefined;
-    if (answer.status !== 400) throw this.#link.refusal(answer.status, text);
+    if (answer.status !== 400) throw this.#link.toError(answer.status, text);
     return extractErrorMessage(text);
   }
 }

@@ -22,7 +22,7 @@ export function parseQueryChunk(text: string, link: TransferHttpClient): readonl
   const chunk = (isLarge ? parseExactly(text) : JSON.parse(text)) as QueryChunk;
   const [result] = chunk.results ?? [];
   const error = chunk.error ?? result?.error;
-  if (error !== undefined) throw link.refusal(400, error);
+  if (error !== undefined) throw link.toError(400, error);
   return result?.series ?? [];
 }
 

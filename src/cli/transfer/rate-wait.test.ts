@@ -20,7 +20,7 @@ test("transfers wait for rate limits over both protocols, and keep their order",
   await limit(link, "users/default", { requestsPerSecond: 100, pointsPerSecond: 1000 });
   const replies = await resp.run(Array.from({ length: 130 }, (_, n) => ["SET", "k", n]));
   assert.deepEqual([replies.length, new Set(replies)], [130, new Set(["OK"])]);
-  assert.equal(String(await resp.ask(["GET", "k"])), "129");
+  assert.equal(String(await resp.request(["GET", "k"])), "129");
   for (const name of ["a", "b", "c"]) {
     const body = Array.from({ length: 600 }, (_, n) => `m ${name}=1 ${n}`).join("\n");
     await link.text("/write", { query: { db: "d" }, body });

@@ -156,7 +156,7 @@ async function ask(link: RespLink, command: RespCommand): Promise<RespReply> {
 function nullIfDeleted(link: RespLink, reply: RespReply): RespReply {
   if (!(reply instanceof RespError)) return reply;
   if (/^(?:WRONGTYPE|NOGROUP|ERR no such key)/.test(reply.message)) return null;
-  throw link.refusal(reply);
+  throw link.toError(reply);
 }
 
 function pairsOf<T>(flat: readonly T[]): [T, T][] {

@@ -16,10 +16,10 @@ async function read(
   const replyTo = (command: RespCommand) => {
     return replies[command.join(" ")] ?? replies[command.slice(0, 3).join(" ")] ?? null;
   };
-  const link: Pick<RespLink, "ask" | "run" | "refusal"> = {
-    ask: async (command) => replyTo(command),
+  const link: Pick<RespLink, "request" | "run" | "toError"> = {
+    request: async (command) => replyTo(command),
     run: async (commands) => commands.map(replyTo),
-    refusal: ({ message }) => assert.fail(message),
+    toError: ({ message }) => assert.fail(message),
   };
   const found: string[] = [];
   const scan = { now: () => 1_000, from: "7", hasExpiringFields };

@@ -37,7 +37,7 @@ export async function* readRedis(
 ): AsyncGenerator<KeysPage, void, undefined> {
   let cursor = scan.from ?? "0";
   do {
-    const page = (await link.ask(["SCAN", cursor, "COUNT", KEYS])) as readonly RespReply[];
+    const page = (await link.request(["SCAN", cursor, "COUNT", KEYS])) as readonly RespReply[];
     yield { cursor, keys: readPage(link, page[1] as readonly Buffer[], scan) };
     cursor = String(page[0]);
   } while (cursor !== "0");
@@ -116,7 +116,7 @@ async function allReplies(
 ): Promise<readonly RespReply[]> {
   const replies = commands.length === 0 ? [] : await link.run(commands);
   const refusal = replies.find((reply) => reply instanceof RespError);
-  if (refusal !== undefined) throw link.refusal(refusal);
+  if (refusal !== undefined) throw link.toError(refusal);
   return replies;
 }
 

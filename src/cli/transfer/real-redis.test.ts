@@ -80,8 +80,8 @@ test("keys and queues move to and from all primaries of a Redis Cluster", async 
     const bus = String(await freePort());
     const node = await redis(t, ["--cluster-enabled", "yes", "--cluster-port", bus]);
     if (node === undefined) return;
-    await node.link.ask(["CLUSTER", "ADDSLOTSRANGE", from, to]);
-    for (const link of links) await link.ask(["CLUSTER", "MEET", "127.0.0.1", node.port, bus]);
+    await node.link.request(["CLUSTER", "ADDSLOTSRANGE", from, to]);
+    for (const link of links) await link.request(["CLUSTER", "MEET", "127.0.0.1", node.port, bus]);
     links.push(node.link);
     url = `redis://127.0.0.1:${node.port}`;
   }
@@ -93,15 +93,17 @@ test("keys and queues move to and from all primaries of a Redis Cluster", async 
     }),
   );
   for (const link of links) {
-    await until(async () => /cluster_state:ok/.test(String(await link.ask(["CLUSTER", "INFO"]))));
+    await until(async () =>
+      /cluster_state:ok/.test(String(await link.request(["CLUSTER", "INFO"]))),
+    );
   }
   const exported = await runAndSummarize((tally) => exportRedis(url, { resp }, tally));
   assert.equal(exported, "2400 items written\n");
-  for (const link of links) assert.ok(Number(await link.ask(["DBSIZE"])) > 700);
-  await own.ask(["FLUSHALL"]);
+  for (const link of links) assert.ok(Number(await link.request(["DBSIZE"])) > 700);
+  await own.request(["FLUSHALL"]);
   const [, resumed] = await interruptAndResume((tally) => importRedis(url, { resp }, tally), 3);
   assert.ok(resumed < 1700, String(resumed));
-  assert.equal(await own.ask(["DBSIZE"]), 2400);
+  assert.equal(await own.request(["DBSIZE"]), 2400);
   own.close();
 
   // These names hash to slots on three different nodes.

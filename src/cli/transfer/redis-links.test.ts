@@ -26,7 +26,7 @@ test("connections use the credentials from the URL or flags, and never print a p
     ),
   ];
   for (const link of links) {
-    assert.equal(await link.ask(["DBSIZE"]), 0);
+    assert.equal(await link.request(["DBSIZE"]), 0);
     link.close();
   }
   await assert.rejects(openRedis(`redis://:wrong@${resp}`), /answers WRONGPASS/);

@@ -55,7 +55,7 @@ export async function openRedis(url: string, db?: string): Promise<RespLink> {
   }
   const database = redisDatabaseNumber(url, db);
   const link = await RespLink.open(respEndpointOf(parseServerUrl(url), 6379));
-  if (database > 0) await link.askOrClose(["SELECT", database]);
+  if (database > 0) await link.requestOrClose(["SELECT", database]);
   return link;
 }
 
@@ -74,7 +74,7 @@ export async function openCronosRespClient(
   // Ignore errors, because the namespace may already exist. NAMESPACE USE reports any other
   // problem.
   if (createsNamespace) await link.run([["NAMESPACE", "CREATE", baseNamespacePath(namespace)]]);
-  await link.askOrClose(["NAMESPACE", "USE", namespace]);
+  await link.requestOrClose(["NAMESPACE", "USE", namespace]);
   return link;
 }
 

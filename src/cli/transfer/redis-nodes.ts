@@ -109,7 +109,7 @@ async function slotRanges(link: RespLink): Promise<SlotRange[] | undefined> {
   ]);
   if (String(about).includes("cluster_enabled:0")) return undefined;
   if (slots instanceof RespError && String(about).includes("cluster_enabled:1")) {
-    throw link.refusal(slots);
+    throw link.toError(slots);
   }
   if (!Array.isArray(slots)) return undefined;
   const ranges = (slots as [number, number, [Buffer | null, number]][]).map(([from, to, node]) => {

@@ -32,7 +32,7 @@ async function inBoth(link: RespLink, run: typeof writeAllTypes | typeof readAll
     [3, 5],
     [0, 1_100],
   ] as const) {
-    await link.ask(["SELECT", database]);
+    await link.request(["SELECT", database]);
     results.push(await run(link, size));
   }
   return results;
@@ -50,9 +50,9 @@ test("all types and databases move between Redis and CronosDB, live and as dumps
   const own = await linkTo(t, `redis://${resp}`);
   await inBoth(redis, writeAllTypes);
   const expected = await inBoth(redis, readAllTypes);
-  await redis.ask(["SAVE"]);
+  await redis.request(["SAVE"]);
   for (const source of [url, dump]) {
-    await own.ask(["FLUSHALL"]);
+    await own.request(["FLUSHALL"]);
     await interruptAndResume((tally) => importRedis(source, { resp }, tally), 3);
     assert.deepEqual(await inBoth(own, readAllTypes), expected, source);
   }
@@ -77,7 +77,7 @@ test("all types and databases move between Redis and CronosDB, live and as dumps
     ["NAMESPACE", "USE", "other"],
     ["SELECT", 7],
   ]);
-  assert.equal(await own.ask(["XLEN", "stream"]), 2);
+  assert.equal(await own.request(["XLEN", "stream"]), 2);
 });
 
 test("an import that meets a rate limit writes each element once, in order", async (t) => {
@@ -85,7 +85,7 @@ test("an import that meets a rate limit writes each element once, in order", asy
   const link = await linkTo(t, `redis://${resp}`);
   await writeAllTypes(link, 1_100);
   const expected = await readAllTypes(link);
-  await link.ask(["NAMESPACE", "CREATE", "slow"]);
+  await link.request(["NAMESPACE", "CREATE", "slow"]);
   const limits = `${http}/api/v1/limits/namespaces/slow`;
   const body = JSON.stringify({ requestsPerSecond: 900 });
   await fetch(limits, { method: "PUT", headers: { "content-type": "application/json" }, body });
@@ -93,7 +93,7 @@ test("an import that meets a rate limit writes each element once, in order", asy
   const summary = await runAndSummarize((tally) => importRedis(`redis://${resp}`, given, tally));
   assert.equal(summary, "9 items written\n");
   assert.match(await (await fetch(`${http}/api/v1/limits`)).text(), /"refused":[1-9]/);
-  await link.ask(["NAMESPACE", "USE", "slow"]);
+  await link.request(["NAMESPACE", "USE", "slow"]);
   assert.deepEqual(await readAllTypes(link), expected);
 });
 
@@ -106,7 +106,7 @@ test("the summary mentions function libraries and a changed database number", as
   const library = "#!lua name=one\nredis.register_function('f', function() end)";
   const load = ["FUNCTION", "LOAD", library];
   await (await linkTo(t, url)).run([load, ["SAVE"]]);
-  await (await linkTo(t, `redis://${resp}`)).ask(load);
+  await (await linkTo(t, `redis://${resp}`)).request(load);
   for (const place of [url, join(folder, "dump.rdb")]) {
     for (const [copy, from, to] of [
       [importRedis, 3, 0],

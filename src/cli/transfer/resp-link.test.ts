@@ -34,7 +34,7 @@ test("RespLink reads replies however they are split, and reports a lost connecti
   const page = [Buffer.from("0"), [Buffer.from("k")]];
   assert.deepEqual(replies, ["OK", 7, nothing, text, page, new RespError("ERR no")]);
   assert.match(asked, /\*2\r\n\$3\r\nGET\r\n\$2\r\n\xc3\xa9\r\n$/);
-  await assert.rejects(link.ask(["QUIT"]), /127.0.0.1:\d+ is lost: the connection was closed/);
+  await assert.rejects(link.request(["QUIT"]), /127.0.0.1:\d+ is lost: the connection was closed/);
   link.close();
   server.close();
   await assert.rejects(RespLink.open({ host: "127.0.0.1", port }), /No Redis protocol at 127/);

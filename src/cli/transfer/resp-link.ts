@@ -78,7 +78,7 @@ export class RespLink {
     }
     if (password === undefined) return link;
     const login = user === undefined ? ["AUTH", password] : ["AUTH", user, password];
-    await link.askOrClose(login);
+    await link.requestOrClose(login);
     return link;
   }
 
@@ -87,24 +87,24 @@ export class RespLink {
   }
 
   /** Sends one command and returns its reply. Throws if the reply is an error. */
-  async ask(command: RespCommand): Promise<RespReply> {
+  async request(command: RespCommand): Promise<RespReply> {
     const [reply = null] = await this.run([command]);
     if (!(reply instanceof RespError)) return reply;
-    throw this.refusal(reply);
+    throw this.toError(reply);
   }
 
   /**
    * Runs a setup command and closes the connection if it fails, because an open socket would keep
    * the process alive.
    */
-  async askOrClose(command: RespCommand): Promise<void> {
-    await this.ask(command).catch((error: unknown) => {
+  async requestOrClose(command: RespCommand): Promise<void> {
+    await this.request(command).catch((error: unknown) => {
       this.close();
       throw error;
     });
   }
 
-  refusal({ message }: RespError): CronosError {
+  toError({ message }: RespError): CronosError {
     return new CronosError("INVALID_ARGUMENT", `${this.#displayAddress} answers ${message}`);
   }
 

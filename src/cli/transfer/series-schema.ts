@@ -40,7 +40,7 @@ export async function runInfluxQuery(
   const answer = await link.text("/query", { body, query: { db } });
   const { results } = JSON.parse(answer) as QueryResponse;
   const error = results.find((result) => result.error !== undefined)?.error;
-  if (error !== undefined) throw link.refusal(400, error);
+  if (error !== undefined) throw link.toError(400, error);
   return results[0]?.series ?? [];
 }
 

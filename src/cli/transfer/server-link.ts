@@ -52,14 +52,14 @@ export class TransferHttpClient {
 
   constructor(place: ServerConnectionOptions) {
     this.#client = new HttpClient(serverUrl(place), { login: serverLogin(place) });
-    this.#displayAddress = this.#client.shown;
+    this.#displayAddress = this.#client.displayAddress;
   }
 
   /**
    * Returns the response, even with an error status. It retries after a rate limit, and throws
    * LIMIT_EXCEEDED for other limits.
    */
-  async ask(path: string, given: TransferRequest = {}): Promise<HttpClientResponse> {
+  async request(path: string, given: TransferRequest = {}): Promise<HttpClientResponse> {
     for (;;) {
       const answer = await this.#sendWithRetries(path, given);
       if (answer.status !== 429) return answer;
@@ -93,10 +93,10 @@ export class TransferHttpClient {
 
   /** Returns the response body as text. Throws the server's error if the request fails. */
   async text(path: string, request: TransferRequest = {}): Promise<string> {
-    const answer = await this.ask(path, request);
+    const answer = await this.request(path, request);
     const text = await answer.text();
     if (answer.ok) return path === QUERY_PATH ? mergeQueryChunks(text, this.#displayAddress) : text;
-    throw this.refusal(answer.status, text);
+    throw this.toError(answer.status, text);
   }
 
   /** Yields the lines of the response, with backpressure. */
@@ -104,8 +104,8 @@ export class TransferHttpClient {
     path: string,
     request: TransferRequest = {},
   ): AsyncGenerator<string, void, undefined> {
-    const answer = await this.ask(path, request);
-    if (!answer.ok) throw this.refusal(answer.status, await answer.text());
+    const answer = await this.request(path, request);
+    if (!answer.ok) throw this.toError(answer.status, await answer.text());
     let last = "";
     for await (const lines of answer.lines()) {
       last = lines.findLast((line) => line !== "") ?? last;
@@ -114,7 +114,7 @@ export class TransferHttpClient {
     if (path === QUERY_PATH) checkLastChunk(last, this.#displayAddress);
   }
 
-  refusal(status: number, text: string): CronosError {
+  toError(status: number, text: string): CronosError {
     const reason = extractErrorMessage(text);
     if (status === 401) {
       const expected = "say --user and --password (CronosDB only), or http://user:password@host";

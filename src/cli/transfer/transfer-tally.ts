@@ -39,7 +39,7 @@ export class TransferTally {
   }
 
   /** True if the summary can still list more rejection reasons. */
-  get hasRoom(): boolean {
+  get canListMoreRefusals(): boolean {
     return this.#refusals.length < SHOWN_MAX;
   }
 
@@ -57,7 +57,7 @@ export class TransferTally {
   /** Counts a rejected item. `place` is its location in the input, such as "Line 7". */
   refuse(place: string, reason: string): void {
     this.refused++;
-    if (this.hasRoom) this.#refusals.push(`${place}: ${reason}`);
+    if (this.canListMoreRefusals) this.#refusals.push(`${place}: ${reason}`);
   }
 
   /** Counts rejected items without recording their locations or reasons. */

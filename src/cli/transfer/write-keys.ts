@@ -138,7 +138,7 @@ class KeySender {
     let isSkipped = this.#isRefused;
     const commands = parts.map((part, at) => {
       isSkipped = faults[at] !== undefined || (isSkipped && part.isMore === true);
-      return isSkipped ? [] : this.#commands.of(part);
+      return isSkipped ? [] : this.#commands.build(part);
     });
     const keys = parts.flatMap(({ key }, at) => commands[at]?.map(() => key) ?? []);
     const replies = (await to?.run(commands.flat(), keys)) ?? [];

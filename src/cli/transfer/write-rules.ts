@@ -72,7 +72,7 @@ export class WriteRules {
   /**
    * Returns the rules for a measurement. Throws NOT_FOUND if the database or policy does not exist.
    */
-  async of(target: PointTarget, measurement: string): Promise<MeasurementRules> {
+  async rulesFor(target: PointTarget, measurement: string): Promise<MeasurementRules> {
     const database = await this.#database(target.database);
     const name = target.policy || (database?.defaultPolicy ?? "");
     const policy = database?.policies.get(name);

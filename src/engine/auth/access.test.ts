@@ -118,8 +118,8 @@ test("Access.denial: the set that allows BEGIN EXCLUSIVE must allow BEGIN", () =
   assert.equal(isAllowed(["+begin", "+@dangerous"]), true);
 });
 
-test("Access.readableAround: patterns apply only in rule sets that allow the command", () => {
-  const around = (rules: string) => new Access(stateOf(rules)).readableAround("ab");
+test("Access.readableRangeAround: patterns apply only in rule sets that allow the command", () => {
+  const around = (rules: string) => new Access(stateOf(rules)).readableRangeAround("ab");
   assert.deepEqual(around("+@read ~ab (+get ~*)"), { begin: "ab", end: "ab\0" });
   assert.deepEqual(around("~* (+@read ~ab*) (+@read ~a*)"), { begin: "a", end: "b" });
 });

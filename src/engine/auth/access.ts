@@ -131,7 +131,7 @@ export class Access {
     if (elsewhere !== undefined) return elsewhere;
     let furthest: RuleSetDenial | undefined;
     for (const set of sets) {
-      const obstacle = set.obstacle(request);
+      const obstacle = set.firstDenial(request);
       if (obstacle === undefined) return undefined;
       if (furthest === undefined || obstacle.passed > furthest.passed) furthest = obstacle;
     }
@@ -139,8 +139,8 @@ export class Access {
   }
 
   /** Returns true if any rule set allows the channel or channel pattern. */
-  mayHear(channel: string, isPattern: boolean): boolean {
-    return this.#sets.some((set) => set.mayHear(channel, isPattern));
+  mayUseChannel(channel: string, isPattern: boolean): boolean {
+    return this.#sets.some((set) => set.mayUseChannel(channel, isPattern));
   }
 
   /**
@@ -157,7 +157,7 @@ export class Access {
   }
 
   /** Like mayShow(), but also checks that the user may run `command`. */
-  mayShowBy(key: Key, command: RequestedCommand): boolean {
+  mayRunAndShow(key: Key, command: RequestedCommand): boolean {
     const use = { key, reads: true, writes: false };
     return this.#sets.some((set) => set.mayRun(command) && set.mayUse(use));
   }
@@ -166,7 +166,7 @@ export class Access {
    * Returns true if the user may access the namespace with this full name. The numbered databases
    * of a namespace share its permissions.
    */
-  mayEnter(namespace: string): boolean {
+  mayUseNamespace(namespace: string): boolean {
     const base = baseNamespacePath(namespace);
     return this.state.namespaces.some((pattern) => globMatches(pattern, base));
   }
@@ -175,7 +175,7 @@ export class Access {
    * Returns the widest range around `key` that a single pattern lets `command` read. If there is no
    * such pattern, the range contains only `key`.
    */
-  readableAround(key: Key, command: RequestedCommand = getKey): KeyRange {
+  readableRangeAround(key: Key, command: RequestedCommand = getKey): KeyRange {
     if (this.isUnrestricted) return {};
     const alone = { begin: key, end: `${key}\0` };
     const around = this.#setsFor(command)
@@ -197,9 +197,9 @@ export class Access {
     if (inOne !== undefined && !this.state.namespaces.includes("*")) {
       return { ...denied("*"), hint: `${inOne} applies to a single namespace` };
     }
-    for (const name of namespaces) if (!this.mayEnter(name)) return denied(name);
-    for (const name of below) if (!this.mayEnter(name)) return denied(name);
-    if (listed === undefined || this.mayEnter(listed)) return undefined;
+    for (const name of namespaces) if (!this.mayUseNamespace(name)) return denied(name);
+    for (const name of below) if (!this.mayUseNamespace(name)) return denied(name);
+    if (listed === undefined || this.mayUseNamespace(listed)) return undefined;
     const isAbove = this.state.namespaces.some((rule) => globPrefix(rule).startsWith(`${listed}.`));
     return isAbove ? undefined : denied(listed);
   }

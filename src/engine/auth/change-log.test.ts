@@ -12,7 +12,9 @@ test("the newest entries are kept, both in memory and in storage", async () => {
   const log = new AuditLog(shard, clock);
   assert.deepEqual(await all(log), []);
   const actor = { name: "ann", isAtConsole: true };
-  await Promise.all(Array.from({ length: AUDIT_ENTRIES_MAX + 150 }, () => log.note(actor, entry)));
+  await Promise.all(
+    Array.from({ length: AUDIT_ENTRIES_MAX + 150 }, () => log.record(actor, entry)),
+  );
   const kept = await all(log);
   assert.deepEqual(
     [kept[0]?.number, kept.length],
@@ -25,11 +27,11 @@ test("a program that repeats an operation does not evict the other entries", asy
   const { shard, clock } = await openTestShard();
   const log = new AuditLog(shard, clock);
   for (let count = 0; count < 2 * AUDIT_REPEATS_MAX; count++)
-    await log.note({ name: "app" }, entry);
-  await log.note({ name: "ann" }, entry);
-  await log.note({ name: "app" }, { operation: "deleted the topic" });
+    await log.record({ name: "app" }, entry);
+  await log.record({ name: "ann" }, entry);
+  await log.record({ name: "app" }, { operation: "deleted the topic" });
   await clock.advance(60_000);
-  await log.note({ name: "app" }, entry);
+  await log.record({ name: "app" }, entry);
   assert.equal((await all(log)).length, AUDIT_REPEATS_MAX + 3);
 });
 
@@ -38,6 +40,6 @@ test("an entry that cannot be written causes no error and is not listed", async 
   const log = new AuditLog(shard, clock);
   assert.deepEqual(await all(log), []);
   disk.failNext(new CronosError("IO", "Broken"));
-  await log.note({ name: "ann" }, entry);
+  await log.record({ name: "ann" }, entry);
   assert.deepEqual(await all(log), []);
 });

@@ -56,7 +56,7 @@ test("a login of the default user is valid while the configured password is unch
   const holdsWith = async (password: string): Promise<boolean> => {
     const restarted = start();
     restarted.requirePassword(password);
-    await restarted.renewPasswords("default");
+    await restarted.rehashPasswords("default");
     return restarted.logins.find(token) !== undefined;
   };
   assert.deepEqual([await holdsWith("one"), await holdsWith("two")], [true, false]);

@@ -55,7 +55,7 @@ export function permittedNamespaces(
 ): readonly string[] {
   if (access === undefined || access.isUnrestricted) return names;
   const start = path === undefined ? "" : `${path}.`;
-  return names.filter((name) => access.mayEnter(toBinaryString(start + name)));
+  return names.filter((name) => access.mayUseNamespace(toBinaryString(start + name)));
 }
 
 /** Returns the namespace that the user's requests use when they do not specify one. */

@@ -17,21 +17,21 @@ test("PasswordVerifier.check caches both correct and wrong passwords", async () 
   const check = (name: string, password: string, of = stored): Promise<void> | undefined => {
     return passwords.check({ name, sha256: sha256(password), stored: of, client });
   };
-  assert.equal(passwords.known(sha256("b"), stored), undefined);
+  assert.equal(passwords.cachedMatch(sha256("b"), stored), undefined);
   // Concurrent checks share one computation.
   const first = check("bob", "b");
   const second = check("bob", "b");
   assert.ok(first !== undefined && first === second);
   await first;
-  assert.ok(passwords.known(sha256("b"), stored) !== undefined);
+  assert.ok(passwords.cachedMatch(sha256("b"), stored) !== undefined);
   await check("bob", "wrong");
-  assert.equal(passwords.known(sha256("wrong"), stored), undefined);
+  assert.equal(passwords.cachedMatch(sha256("wrong"), stored), undefined);
   assert.equal(check("bob", "wrong"), undefined);
   const more = await passwords.store([...stored, sha256("wrong")], stored);
   assert.ok(check("bob", "wrong", more) !== undefined);
-  assert.ok(passwords.known(sha256("wrong"), more) !== undefined);
+  assert.ok(passwords.cachedMatch(sha256("wrong"), more) !== undefined);
   passwords.forget(more);
-  assert.equal(passwords.known(sha256("b"), stored), undefined);
+  assert.equal(passwords.cachedMatch(sha256("b"), stored), undefined);
 });
 
 test("PasswordVerifier.check takes as long for an unknown user as for an existing one", async () => {

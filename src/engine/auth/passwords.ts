@@ -49,14 +49,14 @@ export class PasswordVerifier {
   }
 
   /** Returns the stored hash that matches the password, using only results cached by check(). */
-  known(sha256: string, stored: readonly string[]): string | undefined {
+  cachedMatch(sha256: string, stored: readonly string[]): string | undefined {
     return this.#cachedMatch(sha256, stored);
   }
 
   /**
    * Takes as long as checking a wrong password. Other login mechanisms use this to delay failures.
    */
-  async waste(client: string): Promise<void> {
+  async simulateCheck(client: string): Promise<void> {
     await this.#queue.run(client, () => deriveStoredPassword("", decoySalt));
   }
 

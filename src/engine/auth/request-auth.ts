@@ -62,7 +62,7 @@ export function authenticateHeader(users: Users, header?: string, client?: strin
     throw new CronosError("UNAUTHENTICATED", "Authentication is required");
   }
   const name = userNameInHeader(header);
-  users.refused(name, { reason: "auth", object: "AUTH" }, client);
+  users.logDenial(name, { reason: "auth", object: "AUTH" }, client);
   throw new CronosError(
     "UNAUTHENTICATED",
     "Invalid credentials: expected Basic with the name and password of an enabled user",

@@ -129,12 +129,12 @@ export class RolePermissions {
         return false;
       }
       const mayRun = set.mayRun(request) && (formOf === undefined || set.mayRun(formOf));
-      return mayRun && set.obstacle(request) === undefined;
+      return mayRun && set.firstDenial(request) === undefined;
     });
   }
 
   /** Returns true if the user may see the database when listing databases. */
-  shows(database: string): boolean {
+  mayListDatabase(database: string): boolean {
     return this.#roles.some((role) => role.database === database || globalRoles.has(role.name));
   }
 

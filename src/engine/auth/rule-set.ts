@@ -75,7 +75,7 @@ export class RuleSet {
    * Checks the keys, ranges and channels of a request that has passed mayRun(). Returns the first
    * denial, or undefined if the request is allowed.
    */
-  obstacle(request: AccessRequest): RuleSetDenial | undefined {
+  firstDenial(request: AccessRequest): RuleSetDenial | undefined {
     const { keys, reads, writes, uses = [], ranges = [], channels, includes = [] } = request;
     let passed = 0;
     const denied = (denial: Denial): RuleSetDenial => ({ denial, passed });
@@ -95,7 +95,8 @@ export class RuleSet {
       passed++;
     }
     for (const object of channels) {
-      if (!this.mayHear(object, request.arePatterns)) return denied({ reason: "channel", object });
+      if (!this.mayUseChannel(object, request.arePatterns))
+        return denied({ reason: "channel", object });
       passed++;
     }
     const done = includes.find((each) => this.#lastRule(each) === `-${each.command}`);
@@ -108,7 +109,7 @@ export class RuleSet {
    * Returns true if the channel is allowed. A pattern is allowed only if it equals one of the rules
    * or all channels are allowed.
    */
-  mayHear(channel: string, isPattern: boolean): boolean {
+  mayUseChannel(channel: string, isPattern: boolean): boolean {
     if (isPattern) return this.#channels.includes("*") || this.#channels.includes(channel);
     return this.#channels.some((pattern) => globMatches(pattern, channel));
   }

@@ -66,7 +66,7 @@ test("Users.requirePassword sets the default user's only password", async () => 
   users.requirePassword("secret");
   assert.equal(users.authenticate("default", "anything"), undefined);
   assert.equal(users.authenticate("default", "secret")?.access.isUnrestricted, true);
-  await users.renewPasswords("default");
+  await users.rehashPasswords("default");
   assert.match(describeAccess(users.default.access.state), /^on #\$scrypt\$/);
   assert.equal(users.authenticate("default", "secret"), users.default);
   assert.equal(storedUsers(shard), "");
@@ -77,7 +77,7 @@ test("Users.requirePassword is not undone by rehashing the previous password", a
   const { shard } = await openTestShard();
   const users = new Users(shard, new SeededRandom(1));
   users.requirePassword("old");
-  const renewed = users.renewPasswords("default");
+  const renewed = users.rehashPasswords("default");
   await new Promise((resolve) => setImmediate(resolve));
   users.requirePassword("new");
   await renewed;
@@ -118,7 +118,7 @@ test("Users: passwords from earlier versions are rehashed on first use", async (
   assert.equal(await login(users, "bob", "x"), "bob");
   assert.equal(await login(users, "bob", "y"), undefined);
   users.onChange(() => assert.fail("Nobody may do less"));
-  await users.renewPasswords("bob");
+  await users.rehashPasswords("bob");
   const isOld = ({ access }: Account): boolean => access.state.passwords.includes(sha256);
   assert.deepEqual(
     users.all.filter(isOld).map(({ name }) => name),

@@ -103,7 +103,7 @@ export class Users {
   readonly #rehashBlockedUntil = new Map<string, number>();
   /** True if the default user's password comes from requirePassword() and is not stored. */
   #hasConfiguredPassword = false;
-  /** The password from requirePassword(), kept until renewPasswords() has derived its keys. */
+  /** The password from requirePassword(), kept until rehashPasswords() has derived its keys. */
   #configuredPassword: readonly SuppliedPassword[] = [];
   /**
    * The SHA-256 of the password from requirePassword(), while it is in effect. Logins depend on
@@ -234,7 +234,7 @@ export class Users {
     if (account?.access.state.isOn !== true) return undefined;
     const { noPassword, passwords, scram } = account.access.state;
     if (noPassword) return account;
-    const stored = this.#passwords.known(passwordHash(password), passwords);
+    const stored = this.#passwords.cachedMatch(passwordHash(password), passwords);
     if (stored === undefined) return undefined;
     const isNew = passwords.every(isStoredPassword) && scram?.[stored] !== undefined;
     if (!isNew && !this.#isReplica) this.#rehashInBackground(name, password);
@@ -253,11 +253,11 @@ export class Users {
 
   /** Delays a client after a failed SCRAM proof, so that guessing is as slow as with verify(). */
   slowDown(client: string): Promise<void> {
-    return this.#passwords.waste(client.replace(/:\d+$/, ""));
+    return this.#passwords.simulateCheck(client.replace(/:\d+$/, ""));
   }
 
   /** Returns true if `password` is the user's only password. */
-  async hasOnly(name: string, password: string): Promise<boolean> {
+  async hasOnlyPassword(name: string, password: string): Promise<boolean> {
     const { noPassword = true, passwords = [] } = this.#accounts.get(name)?.access.state ?? {};
     if (noPassword || passwords.length !== 1) return false;
     const sha256 = passwordHash(password);
@@ -372,7 +372,7 @@ export class Users {
    * Rehashes passwords that an earlier version stored as a plain SHA-256, and derives SCRAM keys
    * for `password`. The password from requirePassword() is converted in memory only.
    */
-  renewPasswords(name: string, password?: string): Promise<void> {
+  rehashPasswords(name: string, password?: string): Promise<void> {
     return this.#enqueue([name], async () => {
       const state = this.#accounts.get(name)?.access.state;
       if (state === undefined) return;
@@ -405,7 +405,7 @@ export class Users {
   #rehashInBackground(name: string, password: string): void {
     if ((this.#rehashBlockedUntil.get(name) ?? 0) > this.#shard.now) return;
     this.#rehashBlockedUntil.set(name, Number.POSITIVE_INFINITY);
-    this.renewPasswords(name, password).then(
+    this.rehashPasswords(name, password).then(
       () => this.#rehashBlockedUntil.delete(name),
       () => this.#rehashBlockedUntil.set(name, this.#shard.now + REHASH_RETRY_MS),
     );
@@ -447,7 +447,7 @@ export class Users {
   }
 
   /** Logs a denied HTTP or gRPC request. `client` may be omitted if the address is unknown. */
-  refused(
+  logDenial(
     user: string,
     { reason, object }: Pick<AccessLogEntry, "reason" | "object">,
     client = "HTTP or gRPC",
@@ -494,7 +494,7 @@ export class Users {
     const stored = known?.access.state.passwords ?? [];
     this.#passwords.forget(stored.filter((each) => !state.passwords.includes(each)));
     if (known === undefined) {
-      const account = { name, access, refused: (denial: Denial) => this.refused(name, denial) };
+      const account = { name, access, refused: (denial: Denial) => this.logDenial(name, denial) };
       this.#accounts.set(name, account);
       return account;
     }

@@ -8,12 +8,12 @@ test("ThrottledWarnings logs each kind once a minute, with the number suppressed
   const clock = new SimulatedClock();
   const told: string[] = [];
   const warnings = new ThrottledWarnings({ clock, warn: (message) => told.push(message) });
-  for (const message of ["a", "b", "c"]) warnings.tell("one", message);
-  warnings.tell("other", "d");
+  for (const message of ["a", "b", "c"]) warnings.warn("one", message);
+  warnings.warn("other", "d");
   await clock.advance(60_000);
-  warnings.tell("one", "e");
+  warnings.warn("one", "e");
   await clock.advance(60_000);
-  warnings.tell("one", "f");
+  warnings.warn("one", "f");
   assert.deepEqual(told, ["a", "d", "e (and 2 more since the last such line)", "f"]);
 });
 

@@ -24,7 +24,7 @@ export class ThrottledWarnings {
   /**
    * Logs the message unless its kind was logged recently. `kind` must come from a small fixed set.
    */
-  tell(kind: string, message: string): void {
+  warn(kind: string, message: string): void {
     const now = this.#clock.monotonic();
     const state = this.#kinds.get(kind);
     if (state !== undefined && now - state.toldAt < INTERVAL_MS) {

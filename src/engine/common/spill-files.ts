@@ -91,7 +91,7 @@ export class SpillFiles {
   #checkFreeSpace(bytes: number): void {
     if (bytes > this.#allowedBytes) {
       const { disk, settings } = this.#parts;
-      const { freeBytes, totalBytes } = disk.spaceNow(this.#path);
+      const { freeBytes, totalBytes } = disk.spaceSync(this.#path);
       const wanted = 2 * settings.diskReserveBytes + MEMTABLE_FACTOR * settings.memtableBytes;
       const keptBytes = Math.min(wanted, totalBytes * KEPT_PART_MAX);
       if (freeBytes - bytes < keptBytes) throw diskFullError(this.#path, freeBytes, keptBytes);

@@ -86,7 +86,7 @@ export function scanDocuments(
 ): DocumentCursor {
   const known = parts.buckets.find(context.view(), context, request.bucket);
   const open = (view: ReadView): Steps<Buffer> => {
-    const bucket = known && parts.buckets.catalog.again(view, known);
+    const bucket = known && parts.buckets.catalog.reload(view, known);
     if (bucket === undefined) return [];
     const environment = queryContext(parts, bucket, request);
     return matchesIn(view, bucket, {
@@ -179,7 +179,7 @@ class PipelineRun {
     // The view may be newer than the compiled pipeline, so the bucket's indexes may have changed.
     if (bucket !== undefined) {
       const { catalog } = this.#parts.buckets;
-      this.#bucket = catalog.again(view, bucket);
+      this.#bucket = catalog.reload(view, bucket);
     }
     for (const document of pipeline.run(this.#input(view), this.#sources(view, 0))) {
       yield document && toEncoded(document);

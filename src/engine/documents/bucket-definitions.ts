@@ -84,7 +84,11 @@ export class BucketDefinitions {
       const settings = settingsOf(now);
       this.#buckets.catalog.save(tx, { ...bucket, settings });
       const target = { namespace: context.namespace, bucket };
-      this.#buckets.noteDefinition(tx, target, { kind: "modify", was: {}, is: { settings } });
+      this.#buckets.recordDefinitionChange(tx, target, {
+        kind: "modify",
+        was: {},
+        is: { settings },
+      });
     });
   }
 
@@ -160,7 +164,11 @@ export class BucketDefinitions {
       for (const bucket of Array.from(this.#buckets.catalog.list(tx, namespace.id))) {
         this.#buckets.drop(tx, namespace, bucket);
       }
-      this.#buckets.note(tx, { kind: "dropDatabase", namespace: namespace.name, bucket: "" });
+      this.#buckets.recordChange(tx, {
+        kind: "dropDatabase",
+        namespace: namespace.name,
+        bucket: "",
+      });
     });
   }
 

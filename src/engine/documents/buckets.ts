@@ -151,13 +151,13 @@ export class Buckets {
     if (this.shard !== 0) throw bucketNotFoundError(`${namespace.name}.${name}`);
     const uuid = newUuid(this.#parts.random);
     const bucket = this.catalog.create(tx, { namespaceId: namespace.id, name, uuid }, settings);
-    this.noteDefinition(tx, { namespace, bucket }, { kind: "create", is: {} });
+    this.recordDefinitionChange(tx, { namespace, bucket }, { kind: "create", is: {} });
     return bucket;
   }
 
   drop(tx: Transaction, namespace: SessionNamespace, bucket: Bucket): void {
     withConflictChecks(tx, () => this.catalog.drop(tx, bucket));
-    this.note(tx, { kind: "drop", ...changeLocationOf({ namespace, bucket }) });
+    this.recordChange(tx, { kind: "drop", ...changeLocationOf({ namespace, bucket }) });
   }
 
   /**
@@ -176,16 +176,20 @@ export class Buckets {
     this.catalog.rename(tx, bucket, { namespaceId: to.namespace.id, name: to.name });
     const place = { namespace: to.namespace.name, bucket: to.name };
     const from = changeLocationOf({ namespace, bucket });
-    this.note(tx, { kind: "rename", ...from, to: place, droppedUuid: to.dropped?.uuid });
+    this.recordChange(tx, { kind: "rename", ...from, to: place, droppedUuid: to.dropped?.uuid });
   }
 
   /** Records a change of a bucket's definition in the change log. */
-  noteDefinition(tx: Transaction, target: WriteTarget, { kind, was, is }: DefinitionChange): void {
+  recordDefinitionChange(
+    tx: Transaction,
+    target: WriteTarget,
+    { kind, was, is }: DefinitionChange,
+  ): void {
     const { bucket } = target;
     const whole = ({ settings = bucket.settings, index }: DefinitionPart): Bucket => {
       return { ...bucket, settings, indexes: index === undefined ? [] : [index] };
     };
-    this.note(tx, {
+    this.recordChange(tx, {
       kind,
       ...changeLocationOf(target),
       was: was && whole(was),
@@ -194,7 +198,7 @@ export class Buckets {
   }
 
   /** Records a bucket-level change in the change log. Only the meta shard records these changes. */
-  note(tx: Transaction, change: StoredChange): void {
+  recordChange(tx: Transaction, change: StoredChange): void {
     if (this.shard === 0) withConflictChecks(tx, () => this.#parts.changes.note(tx, change));
   }
 
@@ -215,7 +219,7 @@ export class Buckets {
     const vectors: VectorChange[] = [];
     const place = changeLocationOf({ namespace, bucket });
     const unwatched = new UnwatchedWrites();
-    const isKept = changes.keeps(tx, place, unwatched);
+    const isKept = changes.storesChangesOf(tx, place, unwatched);
     const note = (written: WrittenDocument): void => {
       // A write that changes the shard key waits for the document's lock here, because its
       // transaction could not.
@@ -269,11 +273,12 @@ export class Buckets {
     const { changes } = this.#parts;
     const place = changeLocationOf(target);
     const remaining = this.uncommitted.add(tx, target.bucket, changed);
-    const stored = changes.keeps(tx, place) ? this.#storedChanges(place, changed) : [];
+    const stored = changes.storesChangesOf(tx, place) ? this.#storedChanges(place, changed) : [];
     const bytes = stored.reduce((sum, change) => sum + bytesOfChange(trimChangeToFit(change)), 0);
     const add = (own: Transaction): void => {
       const left = remaining();
-      if (changes.keeps(own, place)) return changes.add(own, this.#storedChanges(place, left));
+      if (changes.storesChangesOf(own, place))
+        return changes.add(own, this.#storedChanges(place, left));
       const writes = new UnwatchedWrites();
       for (const written of left) writes.add(written);
       changes.addUnwatched(own, place, writes);
@@ -287,7 +292,7 @@ export class Buckets {
    */
   #addAtCommit(tx: Transaction, place: ChangedBucket, writes: UnwatchedWrites): void {
     const { changes } = this.#parts;
-    if (!changes.keeps(tx, place)) return changes.addUnwatched(tx, place, writes);
+    if (!changes.storesChangesOf(tx, place)) return changes.addUnwatched(tx, place, writes);
     changes.add(tx, this.#storedChanges(place, writes.written));
   }
 
@@ -322,7 +327,7 @@ export class Buckets {
   readonly newId = (): BsonValue => this.#ids.next();
 
   /** Returns a generator of ids that route a new document of the bucket to this shard. */
-  idsOf(bucket: Bucket | undefined): () => BsonValue {
+  localIdGenerator(bucket: Bucket | undefined): () => BsonValue {
     const layout = bucket?.placement;
     if (layout?.key?.has("_id") !== true || !layout.shards.includes(this.shard)) return this.newId;
     return () => {

@@ -135,7 +135,7 @@ export class BucketFeed implements ChangeFeed {
     // attempt finds them.
     this.#renewRetention();
     const { tip } = parts.shard;
-    const kept = must(parts.changes.kept(this.#scope));
+    const kept = must(parts.changes.retainedHistory(this.#scope));
     const isPendingKept = pending !== undefined && pending >= kept.from;
     const from = request.from ?? (isPendingKept ? pending : undefined);
     const newest = nextChangeNumber(tip);
@@ -208,7 +208,8 @@ export class BucketFeed implements ChangeFeed {
       return found;
     }
     const view = this.#parts.shard.current;
-    const since = this.#parts.changes.kept(this.#scope)?.since ?? Number.POSITIVE_INFINITY;
+    const since =
+      this.#parts.changes.retainedHistory(this.#scope)?.since ?? Number.POSITIVE_INFINITY;
     if (since > this.#since || this.#next < oldestChangeNumber(view)) throw historyLost();
     let steps = 0;
     let bytes = 0;

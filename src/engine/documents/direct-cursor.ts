@@ -125,7 +125,7 @@ export class DirectCursor implements DocumentCursor, IdleCursor {
       use.examined.documents += batch.length;
       if (plan.index !== undefined) use.examined.keys += batch.length;
       this.#isIdle = !this.#isDone;
-      use.returned(batch.length, this.#isIdle ? this : undefined);
+      use.recordReturned(batch.length, this.#isIdle ? this : undefined);
     }
     return change === undefined ? batch : batch.map(change);
   }
@@ -168,7 +168,7 @@ export class DirectCursor implements DocumentCursor, IdleCursor {
   }
 
   close(): void {
-    if (this.#isIdle) this.#parts.use?.noLongerUnread(this);
+    if (this.#isIdle) this.#parts.use?.removeIdle(this);
     this.#isDone = true;
     this.#fallback?.close();
     this.#snapshot?.release();

@@ -89,5 +89,5 @@ export interface DocumentRouter {
   progressOf(indexId: number): number;
   /** Called with the rows that were deleted from a bucket whose shard key is not _id. */
   noteDeleted(rows: readonly Key[]): void;
-  cursorsElsewhere(): Promise<number>;
+  countRemoteCursors(): Promise<number>;
 }

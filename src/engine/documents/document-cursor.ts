@@ -52,7 +52,7 @@ export class StepCursor implements DocumentCursor, IdleCursor {
     if (this.#reason !== undefined) throw this.#reason;
     if (count <= 0 || this.isExhausted) return [];
     const { use } = this.#options;
-    use?.noLongerUnread(this);
+    use?.removeIdle(this);
     const first = this.#ahead;
     const batch: Buffer[] = [];
     let bytes = 0;
@@ -75,7 +75,7 @@ export class StepCursor implements DocumentCursor, IdleCursor {
     clear();
     const end = (): readonly Buffer[] => {
       this.#left -= batch.length;
-      use?.returned(batch.length, this.isExhausted ? undefined : this);
+      use?.recordReturned(batch.length, this.isExhausted ? undefined : this);
       return batch;
     };
     if (batch.length === count || batch.length === this.#left) return end();
@@ -94,7 +94,7 @@ export class StepCursor implements DocumentCursor, IdleCursor {
   }
 
   close(): void {
-    this.#options.use?.noLongerUnread(this);
+    this.#options.use?.removeIdle(this);
     this.#ahead = undefined;
     this.#left = 0;
     this.#reader.close();

@@ -143,7 +143,7 @@ export class DocumentLocks {
       return attempt();
     } catch (error) {
       if (!(error instanceof DocumentLockedError)) throw error;
-      return this.released(error, deadline).then(() => this.retrying(attempt, deadline));
+      return this.whenReleased(error, deadline).then(() => this.retrying(attempt, deadline));
     }
   }
 
@@ -156,7 +156,7 @@ export class DocumentLocks {
   }
 
   /** Resolves when the lock is released. Rejects with MaxTimeMSExpired at the deadline. */
-  released({ by }: DocumentLockedError, deadline?: number): Promise<void> {
+  whenReleased({ by }: DocumentLockedError, deadline?: number): Promise<void> {
     if (by instanceof RowsLockedError) return by.rerun(async () => {});
     const lock = this.#locks.get(by);
     if (lock === undefined) return Promise.resolve();

@@ -18,12 +18,12 @@ test("an idle cursor is evicted when other queries need its memory", async () =>
   const small = cursor("small", 0);
   const old = cursor("old", 7);
   const young = cursor("young", 7);
-  use.returned(1, small);
-  use.returned(1, young);
-  use.returned(1, old);
-  use.noLongerUnread(young);
+  use.recordReturned(1, small);
+  use.recordReturned(1, young);
+  use.recordReturned(1, old);
+  use.removeIdle(young);
   await clock.advance(CURSOR_EVICTION_IDLE_MS);
-  use.returned(1, young);
+  use.recordReturned(1, young);
   assert.deepEqual([end?.(), end?.()], [true, false]);
   assert.deepEqual(ended, [
     "old: Cursor was closed to make room for other queries: it was idle for 5 s",

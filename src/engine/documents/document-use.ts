@@ -88,18 +88,19 @@ export class DocumentUsage {
    * Counts documents that were returned to a client, and registers the cursor as idle if one is
    * given.
    */
-  returned(documents: number, unread?: IdleCursor): void {
+  recordReturned(documents: number, unread?: IdleCursor): void {
     if (documents > 0) this.metrics.count("documentsReturned", documents);
     if (unread !== undefined) this.#idleCursors.set(unread, this.#clock.monotonic());
-    if (this.examined.documents + this.examined.keys > COUNTER_FLUSH_THRESHOLD) this.tellExamined();
+    if (this.examined.documents + this.examined.keys > COUNTER_FLUSH_THRESHOLD)
+      this.flushExamined();
   }
 
   /** Removes a cursor from the idle list because it is being read or was closed. */
-  noLongerUnread(cursor: IdleCursor): void {
+  removeIdle(cursor: IdleCursor): void {
     this.#idleCursors.delete(cursor);
   }
 
-  tellExamined(): void {
+  flushExamined(): void {
     const { examined, metrics } = this;
     metrics.count("documentsExamined", examined.documents);
     metrics.count("indexKeysExamined", examined.keys);

@@ -120,7 +120,7 @@ export class DocumentMaintenance {
       for (const each of this.#findExpiring()) while (await this.#expire(each));
       const checks = this.#checks++;
       // Other shards delete their changes when shard 0 has them.
-      const prunes = changes.isKeeping && this.#parts.buckets.shard === 0;
+      const prunes = changes.hasWatchedScopes && this.#parts.buckets.shard === 0;
       if (prunes && isDiskFull()) await this.#pruneRead();
       if (prunes && checks % PRUNE_CHECKS === 0) await this.#prune();
       if (receipts.isKeeping && checks % RECEIPT_CHECKS === 0) {
@@ -136,7 +136,7 @@ export class DocumentMaintenance {
       }
     }
     // If nothing can expire, no timer is set until changed() is called.
-    const isKeeping = changes.isKeeping || receipts.isKeeping;
+    const isKeeping = changes.hasWatchedScopes || receipts.isKeeping;
     if (isKeeping) this.#arm();
     else if (this.#findExpiring().length > 0) this.#arm(idleMs);
   }

@@ -184,14 +184,14 @@ export class Documents extends BucketDefinitions {
   /** Returns this shard's gauges for /metrics. */
   counts(): Pick<EngineStats, "documentCursors" | "documentWatches" | "indexBuilds"> {
     const { use, builder } = this.#parts;
-    use.tellExamined();
+    use.flushExamined();
     const { openCursors: documentCursors, watches } = use;
     return { documentCursors, documentWatches: watches.size, indexBuilds: builder.count };
   }
 
   /** Like counts(), but includes the cursors on other shards. */
-  async countsOfAll(): Promise<ReturnType<Documents["counts"]>> {
-    const elsewhere = (await this.#parts.buckets.router?.cursorsElsewhere()) ?? 0;
+  async countsOfAllShards(): Promise<ReturnType<Documents["counts"]>> {
+    const elsewhere = (await this.#parts.buckets.router?.countRemoteCursors()) ?? 0;
     const own = this.counts();
     return { ...own, documentCursors: own.documentCursors + elsewhere };
   }
@@ -346,7 +346,7 @@ export class Documents extends BucketDefinitions {
   }
 
   /** Wraps a cursor so that a loop that drains it yields to the event loop between batches. */
-  withTurns(context: CallContext, cursor: DocumentCursor): DocumentCursor {
+  yieldingCursor(context: CallContext, cursor: DocumentCursor): DocumentCursor {
     return context.isAtomic ? cursor : new YieldingCursor(cursor, this.#parts.clock);
   }
 
@@ -393,7 +393,7 @@ export class Documents extends BucketDefinitions {
   }
 
   /** Deletes the write receipts of these client sessions. See `Once`. */
-  endOnce(sessions: readonly RetryableWriteId["session"][]): Promise<void> {
+  dropReceipts(sessions: readonly RetryableWriteId["session"][]): Promise<void> {
     return this.#parts.receipts.drop(sessions);
   }
 

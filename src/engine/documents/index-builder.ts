@@ -134,7 +134,7 @@ export class IndexBuilder {
   }
 
   /** Builds a unique index now; resolves when it has all entries, or its build ends or pauses. */
-  filled(indexId: number, name: BucketName): Promise<void> {
+  whenFilled(indexId: number, name: BucketName): Promise<void> {
     void this.build(indexId, name);
     return new Promise((resolve) => this.#builds.get(indexId)?.onFilled.push(resolve));
   }
@@ -158,11 +158,11 @@ export class IndexBuilder {
     for (;;) {
       try {
         const isReading = this.#fills.get(indexId)?.isWriting === false;
-        await (locked.pop()?.rerun(async () => {}) ?? (isReading ? pace.turn() : pace.next()));
+        await (locked.pop()?.rerun(async () => {}) ?? (isReading ? pace.nextTick() : pace.next()));
         if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
         if (!isBuiltElsewhere) await this.#buildOnOtherShards(indexId, name);
         isBuiltElsewhere = true;
-        shard.spread?.requireDocuments?.();
+        shard.crossShard?.requireDocuments?.();
         const place = shard.run((tx) => {
           const found = this.#find(tx, indexId, name);
           return found && { ...found, isDone: this.#slice(tx, found) };
@@ -355,7 +355,7 @@ export function finishIndexBuild(
   dropBuildRows(tx, index.id);
   if (wasInUse(index) || searchIndexNameOf(index) !== undefined) return;
   const target = { namespace: place.namespace, bucket };
-  buckets.noteDefinition(tx, target, { kind: "createIndexes", is: { index: ready } });
+  buckets.recordDefinitionChange(tx, target, { kind: "createIndexes", is: { index: ready } });
 }
 
 export function withoutIndex(bucket: Bucket, indexId: number): Bucket {

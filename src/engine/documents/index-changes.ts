@@ -62,7 +62,7 @@ export class IndexChanges {
         const { buckets } = this.#parts;
         buckets.catalog.save(tx, withIndex(bucket, now));
         const modification = { kind: "modify", was: { index }, is: { index: now } } as const;
-        buckets.noteDefinition(tx, { namespace: context.namespace, bucket }, modification);
+        buckets.recordDefinitionChange(tx, { namespace: context.namespace, bucket }, modification);
       });
     };
     const isKnownUnique = place.index.isUnique && !hasDuplicates(place.index);

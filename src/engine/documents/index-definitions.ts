@@ -412,7 +412,7 @@ export function dropIndexes(
       // their drop too.
       if (owner !== undefined || (each.state !== "ready" && each.isRebuilding !== true)) continue;
       const change = { kind: "dropIndexes", was: { index: each } } as const;
-      buckets.noteDefinition(tx, { namespace, bucket }, change);
+      buckets.recordDefinitionChange(tx, { namespace, bucket }, change);
     }
     buckets.catalog.save(tx, now);
     tx.useReserve();

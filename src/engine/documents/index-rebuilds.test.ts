@@ -217,7 +217,7 @@ test("a follower neither uses nor rebuilds a stale index: its leader does", asyn
   const rows = new Follower({ replica: openReplica(base, 10_000), clock });
   const catchUp = async (each: () => Promise<void>): Promise<void> => {
     for await (const record of fixture.log.read(logIndex(rows.index + 1))) {
-      await rows.room();
+      await rows.backpressure();
       rows.apply(record);
       await each();
     }

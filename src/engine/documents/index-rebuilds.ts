@@ -145,7 +145,7 @@ export class IndexRebuilds {
   async #wait(places: readonly RebuildTarget[], { maxTimeMs = 0 }: GuardedWrite): Promise<void> {
     if (this.#waiting >= WAITING_MAX) return;
     this.#waiting++;
-    const filled = places.map(({ bucket, index }) => this.#builder.filled(index.id, bucket));
+    const filled = places.map(({ bucket, index }) => this.#builder.whenFilled(index.id, bucket));
     const all = Promise.all(filled);
     await (maxTimeMs > 0 ? awaitWithTimeout(this.#parts.clock, maxTimeMs, all) : all);
     this.#waiting--;

@@ -112,7 +112,7 @@ class Insert {
     const bucket = buckets.catalog.find(context.transaction ?? shard.tip, this.#namespace.id, name);
     const validator = validatorOf(bucket, bypassValidation);
     const { deadline } = this;
-    const validating = validator && this.#validating(validator, buckets.idsOf(bucket));
+    const validating = validator && this.#validating(validator, buckets.localIdGenerator(bucket));
     return validating && runSyncOrInTimeSlices(validating, this.#parts, { context, deadline });
   }
 
@@ -167,7 +167,7 @@ class Insert {
     const pace = new WriteThrottle(this.#parts);
     do {
       await pace.next();
-      if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.deadline);
+      if (this.#locked) await this.#parts.buckets.locks.whenReleased(this.#locked, this.deadline);
       this.#locked = undefined;
       await this.#context.room();
     } while (!this.#run());
@@ -249,7 +249,7 @@ class Insert {
         for (let at = start; at < end; at++) {
           const given = this.#validated[at] ?? (documents[at] as Buffer);
           if (findElement(given, 0, idFieldName) === undefined) {
-            const id = buckets.idsOf(bucket)();
+            const id = buckets.localIdGenerator(bucket)();
             const document = withNewId(given, id);
             writer.insert(document, { hasNewId: true });
             newIds?.check(document, true);

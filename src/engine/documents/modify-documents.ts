@@ -99,7 +99,7 @@ export function modifyDocuments(
   if (listed !== undefined) {
     return context.interruptions.during((checkInterrupt) => {
       const long = new LongModification(parts, context, { ...modification, checkInterrupt });
-      return parts.shard.longWrites.run(() => long.ofListed(listed));
+      return parts.shard.longWrites.run(() => long.modifyListed(listed));
     });
   }
   const { locks } = parts.buckets;
@@ -318,7 +318,7 @@ class LongModification {
     }
   }
 
-  async ofListed({ ids, missingIds }: PreselectedIds): Promise<number> {
+  async modifyListed({ ids, missingIds }: PreselectedIds): Promise<number> {
     const keys = ids.map((id) => shortenKey(orderedKey(id), ID_KEY_BYTES_MAX));
     const missing = (this.#missing = new Set());
     const steps = this.#writeAll(keys, new WriteThrottle(this.#parts));
@@ -330,7 +330,7 @@ class LongModification {
   async #writeAll(keys: readonly Key[], pace: WriteThrottle): Promise<void> {
     for (let at = 0; at < keys.length;) {
       await pace.next();
-      if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.#deadline);
+      if (this.#locked) await this.#parts.buckets.locks.whenReleased(this.#locked, this.#deadline);
       this.#locked = undefined;
       at = this.#writeFrom(keys, at);
       if (this.#evaluator.isWaiting) await this.#evaluator.finish(this.#check);
@@ -431,7 +431,7 @@ class LongModification {
         this.#missing?.delete(key);
         const isFull = bytes + document.length > bytesMax && matches.length > 0;
         const isOver = isFull || workMeter.done > workMax;
-        const match = isOver ? unfinished : this.#evaluator.of(document, judge);
+        const match = isOver ? unfinished : this.#evaluator.evaluate(document, judge);
         if (match === unfinished) {
           done = at;
           break;

@@ -74,7 +74,7 @@ function selections(
 ): (view: ReadView) => DocumentSelection {
   return (view) => {
     if (isOfNow() || bucket === undefined) return selection;
-    const now = parts.buckets.catalog.again(view, bucket);
+    const now = parts.buckets.catalog.reload(view, bucket);
     return now === bucket
       ? selection
       : new DocumentSelection(now, request, queryContext(parts, now, request));
@@ -107,7 +107,7 @@ function findWithFilter(
     : undefined;
   const few = projection?.hasExpressions === true ? undefined : findFew(context, request, compiled);
   if (few !== undefined) {
-    parts.use?.returned(few.length);
+    parts.use?.recordReturned(few.length);
     return new InMemoryCursor(projection ? few.map((document) => projection.apply(document)) : few);
   }
   const open = (view: ReadView): Steps<Buffer> => {
@@ -166,7 +166,7 @@ function findDirectly(
     change: projection && ((document) => projection.apply(document)),
     isOfNow: () => {
       if (isUnchanged()) return true;
-      return bucket === parts.buckets.catalog.again(context.view(), bucket);
+      return bucket === parts.buckets.catalog.reload(context.view(), bucket);
     },
     findAgain: () => findWithFilter(parts, context, request),
   });

@@ -82,7 +82,7 @@ export function queryContext(
   const { let: given } = request;
   if (given === undefined) return context;
   const compute = (): QueryContext["variables"] => evaluateLetVariables(given, context);
-  return { ...context, variables: slowValues?.of("let", compute) ?? compute() };
+  return { ...context, variables: slowValues?.getOrCompute("let", compute) ?? compute() };
 }
 
 const collations = new WeakMap<BsonDocument, { readonly collation: Collation | undefined }>();

@@ -62,7 +62,7 @@ export class SlowExpressionCache {
    * Returns the value cached under `name`, and computes it if it is missing or `input` has changed.
    * Aborts the request if the computation is slow.
    */
-  of<T>(name: string, compute: () => T, input?: Buffer): T {
+  getOrCompute<T>(name: string, compute: () => T, input?: Buffer): T {
     const known = this.#known.get(name);
     const isKnown = known !== undefined && (input === undefined || known.input?.equals(input));
     if (isKnown === true) return known?.value as T;

@@ -235,7 +235,7 @@ class Modify {
       forget();
       if (!(error instanceof DocumentLockedError)) throw error;
       const { locks } = this.#parts.buckets;
-      const released = locks.released(error, locks.deadlineOf(this.#request.maxTimeMs));
+      const released = locks.whenReleased(error, locks.deadlineOf(this.#request.maxTimeMs));
       return released.then(() => this.run(change));
     }
   }
@@ -263,7 +263,8 @@ class Modify {
       const compiled = this.#compile(bucket);
       const { document, isGenerated } = (compiled.inserted ??= this.#newDocument(bucket));
       const validator = validatorOf(bucket, skipsValidator);
-      if (validator) this.#parts.slowValues?.of("validator", () => validator.prepare(document));
+      if (validator)
+        this.#parts.slowValues?.getOrCompute("validator", () => validator.prepare(document));
       buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => writer.insert(document));
       this.#request.newIds?.check(document, isGenerated);
       this.written = { kind: "upsert", of: document, answer: this.answerOf?.(document) };
@@ -275,9 +276,9 @@ class Modify {
   #newDocument(bucket: Bucket): NewDocument {
     const { update } = this.#compile(bucket);
     let generated: BsonValue | undefined;
-    const newId = (): BsonValue => (generated = this.#parts.buckets.idsOf(bucket)());
+    const newId = (): BsonValue => (generated = this.#parts.buckets.localIdGenerator(bucket)());
     const compute = (): Buffer => withIdFirst((update as Update).insert(newId), newId);
-    const document = this.#parts.slowValues?.of("upsert", compute) ?? compute();
+    const document = this.#parts.slowValues?.getOrCompute("upsert", compute) ?? compute();
     const isGenerated = generated !== undefined && areEqual(documentIdOf(document), generated);
     return { document, isGenerated };
   }
@@ -291,7 +292,7 @@ class Modify {
     const { environment, selection } = this.#compile(this.#prepared?.bucket);
     const apply = compileProjection(projection, { ...environment, filter: selection.filter });
     const compute = (): Buffer => apply?.apply(document) ?? document;
-    return this.#parts.slowValues?.of("projection", compute, document) ?? compute();
+    return this.#parts.slowValues?.getOrCompute("projection", compute, document) ?? compute();
   }
 
   #compile(bucket: Bucket | undefined): Compiled {

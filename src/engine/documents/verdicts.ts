@@ -75,7 +75,7 @@ export class PausableEvaluator<T> {
    * Evaluates a document. If the result is `unfinished`, the caller must await finish() and call
    * again.
    */
-  of(document: Buffer, judge: Evaluate<T>): T | typeof unfinished {
+  evaluate(document: Buffer, judge: Evaluate<T>): T | typeof unfinished {
     const known = this.#known;
     if (known?.document.equals(document) === true) {
       this.#tries = 0;

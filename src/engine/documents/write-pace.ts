@@ -10,7 +10,7 @@ import type { Shard } from "../../shard/shard.ts";
 const SLICES = 2;
 
 export class WriteThrottle {
-  readonly #shard: Pick<Shard, "room" | "tipDurable" | "longWrites">;
+  readonly #shard: Pick<Shard, "backpressure" | "tipDurable" | "longWrites">;
   readonly #clock: Pick<Clock, "soon">;
   #slices = 0;
 
@@ -22,13 +22,13 @@ export class WriteThrottle {
   /** Must be awaited between time slices. Rejects if earlier writes failed to become durable. */
   async next(): Promise<void> {
     if (++this.#slices % SLICES === 0) await this.#shard.tipDurable();
-    await this.turn();
+    await this.nextTick();
   }
 
   /** Like next(), but never waits for durability. It suits slices that wrote almost nothing. */
-  async turn(): Promise<void> {
+  async nextTick(): Promise<void> {
     await new Promise<void>((resolve) => this.#clock.soon(resolve));
     this.#shard.longWrites.checkTime();
-    await this.#shard.room();
+    await this.#shard.backpressure();
   }
 }

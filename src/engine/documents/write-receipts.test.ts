@@ -142,7 +142,7 @@ test("receipts are deleted with their session, or after half an hour", async () 
   await write();
   await session.settled();
   assert.equal(view(), true);
-  await documents.endOnce([once.session]);
+  await documents.dropReceipts([once.session]);
   assert.equal(view(), false);
   await write();
   for (let minute = 0; minute < 40; minute++) {

@@ -114,7 +114,7 @@ async function writeAll(
       },
       clear: () => void (part.length = 0),
     });
-    await shard.room();
+    await shard.backpressure();
     if (part.length > 0) await writer.write(part);
     await new Promise<void>((resolve) => clock.soon(resolve));
     shard.longWrites.checkTime();
@@ -278,7 +278,9 @@ class MergeWriter implements ResultWriter {
 
   async write(documents: readonly Buffer[]): Promise<void> {
     const { parts, context, deadline, namespace } = this.#target;
-    const newId = parts.buckets.idsOf(parts.buckets.findIn(parts.shard.tip, namespace, this.#name));
+    const newId = parts.buckets.localIdGenerator(
+      parts.buckets.findIn(parts.shard.tip, namespace, this.#name),
+    );
     const left = documents.map((given): Source => {
       const document = withIdFirst(given, newId);
       return { given, document, verdicts: new PausableEvaluator(parts, deadline) };
@@ -332,7 +334,7 @@ class MergeWriter implements ResultWriter {
     for (const each of selection.documents(tx)) if (each !== undefined) old = each;
     // whenMatched: "fail" is implemented as an insert, which fails with a duplicate key.
     const replaced = this.#argument.get("whenMatched") === "fail" ? undefined : old;
-    const merged = source.verdicts.of(old ?? noMatch, () => {
+    const merged = source.verdicts.evaluate(old ?? noMatch, () => {
       const result = old ? this.#matched(old, source, selection) : this.#notMatched(source);
       if (result) validatorOf(bucket, skipsValidator)?.prepare(result.document, replaced);
       return result;

@@ -10,7 +10,7 @@ async function withDead(t: TestContext, ids: readonly string[]): Promise<EngineF
   const db = await EngineFixture.start(t, { topic: { maxAttempts: 1 } });
   const inbox = await db.subscribe();
   await db.events.publishBatch(ids.map((id) => db.event(id)));
-  await db.quiet();
+  await db.waitForIdle();
   while (inbox.received.length > 0) await inbox.nackAll("broken");
   await inbox.close();
   return db;

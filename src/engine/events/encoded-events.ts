@@ -92,7 +92,7 @@ export interface EncodedSubscription {
    * still settle them by id.
    */
   release(): Promise<void>;
-  /** Returns unstarted deliveries to the queue. See Dispatcher.turnDown(). */
+  /** Returns unstarted deliveries to the queue. See Dispatcher.requeueUnsent(). */
   giveBack?(deliveryIds: readonly string[]): void;
   /**
    * Returns an id from which a new private subscription can resume after this delivery, or by

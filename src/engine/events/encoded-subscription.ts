@@ -50,7 +50,7 @@ export function encodedSubscription(
       return consumers.leave(member, { kind: "gone", ...ending });
     },
     release: () => consumers.leave(member, { kind: "closed" }),
-    giveBack: (deliveryIds) => dispatcher.turnDown(member, deliveryIds),
-    resumeId: (deliveryId) => sent?.behind(deliveryId),
+    giveBack: (deliveryIds) => dispatcher.requeueUnsent(member, deliveryIds),
+    resumeId: (deliveryId) => sent?.resumeIdAfter(deliveryId),
   };
 }

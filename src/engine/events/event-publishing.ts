@@ -89,7 +89,7 @@ export class EventPublishing {
     namespaceId: () => number,
   ): Promise<PublishReceipt> {
     // Await only under backpressure, so that writes run in the order in which they were requested.
-    const room = this.#shard.room();
+    const room = this.#shard.backpressure();
     if (room !== undefined) await room;
     const fill = (list: EventList): void => list.encodeAll([event], this.#clock.now());
     return this.#publishOne({ fill, namespaceId }, options, event);
@@ -100,7 +100,7 @@ export class EventPublishing {
     options: EncodedPublishOptions,
     namespaceId: () => number,
   ): Promise<PublishReceipt> {
-    const room = this.#shard.room();
+    const room = this.#shard.backpressure();
     if (room !== undefined) await room;
     const { delayMs } = options;
     const event = delayMs === undefined ? given : delayed(given, delayMs, this.#clock.now());
@@ -150,7 +150,7 @@ export class EventPublishing {
     let hasFailed = false;
     for (const part of parts) {
       if (receipts.length > 0) await new Promise<void>((resolve) => this.#clock.soon(resolve));
-      const room = this.#shard.room();
+      const room = this.#shard.backpressure();
       if (room !== undefined) await room;
       if (hasFailed) break;
       const receipt = publish(part);
@@ -264,7 +264,7 @@ function publishList(
   const trace = options.trace ?? activeTrace();
   if (trace !== undefined) addTrace(list, trace);
   if (isReplacing(options.replace)) {
-    return model.publishInPlace(tx, { list, namespaceId, unindexed, debounce: options });
+    return model.publishReplacing(tx, { list, namespaceId, unindexed, debounce: options });
   }
   return { outcome: model.publish(tx, list, { namespaceId, knownIds: knownIdsOf(options) }) };
 }

@@ -28,7 +28,7 @@ test("takeEncoded() takes at most `count` due events, and none if none are due",
   assert.equal(await take(db), "");
   await db.publishRange(0, 200);
   await db.publish("later", db.now + 1000);
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(await take(db), "e0@1");
   assert.equal(await take(db, { count: 2 }), "e1@1 e2@1");
   // This is more than one tick delivers.
@@ -56,7 +56,7 @@ test("the longest-waiting client is served first, and clients share events evenl
   const db = await EngineFixture.start(t);
   await db.events.createGroup("g", "t");
   const waiting = [1, 2, 3].map(() => ask(db, { waitMs: forEver, count: 10 }));
-  await db.quiet();
+  await db.waitForIdle();
   await db.publishRange(0, 6);
   const taken = await Promise.all(waiting.map(async (each) => shown(await each.taken)));
   assert.deepEqual(taken, ["e0@1 e3@1", "e1@1 e4@1", "e2@1 e5@1"]);
@@ -82,7 +82,7 @@ test("the acknowledgement timeout starts when an event is taken", async (t) => {
 test("a dead letter records that the taken event was not acknowledged", async (t) => {
   const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 1000, maxAttempts: 1 } });
   await db.publish("a");
-  await db.quiet();
+  await db.waitForIdle();
   await ask(db).taken;
   await db.advance(1000);
   const { items } = await db.events.listDeadLetters({ topic: "t" });
@@ -95,14 +95,14 @@ test("a dead letter records that the taken event was not acknowledged", async (t
 test("cancel() loses no events, even if some had arrived", async (t) => {
   const db = await EngineFixture.start(t);
   const waiting = ask(db, { waitMs: forEver, count: 5 });
-  await db.quiet();
+  await db.waitForIdle();
   await db.publishRange(0, 1);
   await waitForIdle(1);
   waiting.cancel();
   const gone = ask(db, { waitMs: forEver });
   gone.cancel();
   const rest = [await waiting.taken, await gone.taken].flat().length;
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(rest + (await ask(db, { count: 5 }).taken).length, 1);
 });
 
@@ -111,7 +111,7 @@ test("partitions are served round-robin across all polling clients", async (t) =
   await db.events.configureTopic("many", { partitions: 4 });
   const events = Array.from({ length: 80 }, (_, k) => db.event(`e${k}`, db.now, { topic: "many" }));
   await db.events.publishBatch(events);
-  await db.quiet();
+  await db.waitForIdle();
   const partitions = new Set<number>();
   for (let k = 0; k < 4; k++) {
     const [delivery] = await ask(db, { topic: "many" }).taken;
@@ -124,7 +124,7 @@ test("limits, priorities and pauses apply to polling clients", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publish("low");
   await db.publish("high", db.now, { priority: 5 });
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(await take(db), "high@1");
   await db.events.limitGroup("g", "t", { concurrency: 1 });
   assert.equal(await take(db), "");
@@ -145,10 +145,10 @@ test("a stuck consumer gets the events that polling clients do not return for", 
   await db.advance(1000);
   assert.equal(inbox.deliveries.length, 1);
   const waiting = ask(db, { waitMs: forEver });
-  await db.quiet();
+  await db.waitForIdle();
   await db.publishRange(0, 3);
   assert.equal(shown(await waiting.taken), "e0@1");
-  await db.quiet();
+  await db.waitForIdle();
   assert.ok(inbox.deliveries.length > 1);
 });
 
@@ -156,13 +156,13 @@ test("a missing topic is awaited, and is not created by a non-blocking poll", as
   const db = await EngineFixture.start(t);
   assert.equal(await take(db, { topic: "new" }), "");
   const waiting = ask(db, { topic: "new", waitMs: 1000 });
-  await db.quiet();
+  await db.waitForIdle();
   await db.events.publish(db.event("a", db.now, { topic: "new" }));
   assert.equal(shown(await waiting.taken), "a@1");
   const unheard = ask(db, { topic: "other", waitMs: 1000 });
   await db.advance(1000);
   assert.deepEqual(await unheard.taken, []);
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(
     (await db.events.listTopics()).map(({ topic }) => topic),
     ["t", "new"],
@@ -175,7 +175,7 @@ test("takeEncoded() rejects invalid options and ends when its group is deleted",
     assert.throws(() => ask(db, wrong), hasCode("INVALID_ARGUMENT"));
   }
   const waiting = ask(db, { waitMs: forEver });
-  await db.quiet();
+  await db.waitForIdle();
   const refused = assert.rejects(waiting.taken, hasCode("CLOSED"));
   await db.events.deleteGroup("g", "t");
   await refused;

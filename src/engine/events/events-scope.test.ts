@@ -44,7 +44,7 @@ test("a killed process leaves both the write and ack(), or neither", async (t) =
   const inbox = await handed(db, "a");
   db.log.hold();
   count(inbox.received[0]).catch(() => undefined);
-  await db.quiet();
+  await db.waitForIdle();
   await db.kill();
   assert.equal(await done(), "0");
   assert.deepEqual((await db.subscribe()).ids, ["a"]);

@@ -126,7 +126,7 @@ test("a subscription's options have bounds", async (t) => {
 test("a new group starts at `from`, and an existing group at its stored position", async (t) => {
   const db = await EngineFixture.start(t);
   await db.publishRange(0, 3);
-  await db.quiet();
+  await db.waitForIdle();
   const idsFrom = async (options: Partial<EncodedSubscribeOptions>) => {
     const inbox = await db.subscribe(options);
     await inbox.close();
@@ -156,7 +156,7 @@ test("settleEncoded() settles by the delivery's id alone", async (t) => {
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe();
   await db.publishRange(0, 2);
-  await db.quiet();
+  await db.waitForIdle();
   const [first, second] = inbox.received.map(({ deliveryId }) => deliveryId);
   assert.equal(await db.events.settleEncoded(first ?? "", { ok: true }), 1);
   assert.equal(await db.events.settleEncoded(second ?? "", { ok: false, error: "no" }), 2);

@@ -230,7 +230,7 @@ export class EventsService implements ScopedEvents {
   }
 
   #subscribe(options: SubscribeOptions): LocalSubscription {
-    const warning = this.#parts.topics.mistyped(this.#topic(options.topic));
+    const warning = this.#parts.topics.typoWarning(this.#topic(options.topic));
     if (warning !== undefined) this.#parts.options.warn(warning);
     return this.#parts.localConsumers.subscribe(this.#within(options));
   }
@@ -242,7 +242,7 @@ export class EventsService implements ScopedEvents {
     const { handlers = 1, occupied = 0 } = options;
     checkRange("Subscription handlers", handlers, CREDITS_MAX);
     const request = encodedSubscribeRequest(this.#model, this.#within(options), handlers);
-    const warning = this.#parts.topics.mistyped(request.topic, this.#isVisible);
+    const warning = this.#parts.topics.typoWarning(request.topic, this.#isVisible);
     const member = await this.#model.consumers.subscribe(request, subscriber);
     if (occupied > 0) this.#model.dispatcher.occupy(member, occupied);
     return encodedSubscription(this.#model, member, warning);

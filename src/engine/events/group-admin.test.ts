@@ -64,7 +64,7 @@ test("a group reports its committed offsets and its members' delivered offsets",
   const db = await EngineFixture.start(t);
   const inbox = await db.subscribe({ subscriptionId: "s" });
   await db.publishRange(0, 3);
-  await db.quiet();
+  await db.waitForIdle();
   await inbox.ack(inbox.received[0]);
   const [group] = await db.events.getGroup("g");
   assert.deepEqual(group?.committedOffsets, new Map([[0, 1]]));

@@ -51,7 +51,7 @@ export class GroupAdmin {
       this.#model.groups.pause(tx, found, paused);
       return found;
     });
-    this.#model.dispatcher.pausedOrNot(group);
+    this.#model.dispatcher.applyPauseState(group);
     return groupInfo(group);
   }
 
@@ -64,7 +64,7 @@ export class GroupAdmin {
       this.#model.groups.setLimits(tx, found, limits);
       return found;
     });
-    this.#model.dispatcher.limit(group);
+    this.#model.dispatcher.applyLimits(group);
     if (group.limiter?.storesStarts === true) {
       // With the previous, shorter rate window, delivery start times were kept only in memory.
       await this.#shard.execute((tx) => this.#model.groups.storeRates(tx, group));

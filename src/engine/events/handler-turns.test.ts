@@ -14,7 +14,7 @@ async function orderOf(t: TestContext, handler: (say: (text: string) => void) =>
     said.push(`${id} begins`);
     await handler((text) => said.push(`${id} ${text}`));
   });
-  await db.quiet();
+  await db.waitForIdle();
   await worker.close();
   return said;
 }
@@ -47,16 +47,16 @@ test("handlers start one at a time, in request order", async () => {
   turns.begin(a);
   for (const name of ["first", "second", "third"]) {
     turns.next(() => {
-      seen.push(`${name} ${turns.isTaken}`);
+      seen.push(`${name} ${turns.isStarting}`);
       if (name === "second") turns.begin(b);
     });
   }
-  assert.equal(turns.isTaken, true);
+  assert.equal(turns.isStarting, true);
   turns.end(b);
-  assert.equal(turns.isTaken, true, "Another one has begun");
+  assert.equal(turns.isStarting, true, "Another one has begun");
   turns.end(a);
-  assert.equal(turns.isTaken, false);
+  assert.equal(turns.isStarting, false);
   await new Promise((resolve) => setImmediate(resolve));
   assert.deepEqual(seen, ["first false", "second false", "third false"]);
-  assert.equal(turns.isTaken, false);
+  assert.equal(turns.isStarting, false);
 });

@@ -19,7 +19,7 @@ export class HandlerStartQueue {
   }
 
   /** True while a handler is starting, during which no other handler may start. */
-  get isTaken(): boolean {
+  get isStarting(): boolean {
     return this.#begun !== undefined;
   }
 

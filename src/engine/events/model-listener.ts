@@ -26,7 +26,7 @@ export function eventsModelListener(parts: ListenerParts, fireLag: FireLag): Eve
       metrics.count("eventsPublished", runs);
     },
     scheduleFailed: (error) => warn(`Schedule could not run: ${toCronosError(error).message}`),
-    scheduleRefused: (message) => rare.tell("refused runs", message),
+    scheduleRefused: (message) => rare.warn("refused runs", message),
     warn,
     removed: (events) => metrics.count("eventsRemoved", events),
     fireLag: (lagMs, count) => {

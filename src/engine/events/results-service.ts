@@ -63,7 +63,7 @@ export class ResultsService {
       if (deadLetterTopic === undefined) return;
       checkTopicName(deadLetterTopic);
       const target = topicRef(topic.namespaceId, deadLetterTopic);
-      if (catalog.isHere(target)) catalog.ensure(tx, target);
+      if (catalog.isLocal(target)) catalog.ensure(tx, target);
     });
   }
 

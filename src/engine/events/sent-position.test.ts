@@ -55,7 +55,7 @@ test("a priority first used during the subscription is included in later ids", a
   const inbox = await db.subscribe({ group: "" });
   await db.publish("a");
   await db.publish("b", db.now, { priority: 1 });
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(inbox.ids, ["a", "b"]);
   const id = inbox.subscription.resumeId(inbox.deliveries[1]?.deliveryId) ?? "";
   inbox.subscription.resumeId(inbox.deliveries[0]?.deliveryId);
@@ -96,7 +96,7 @@ test("events that fire before the first delivery are not missed, for any start p
     [[], [], ["1/0"]],
   );
   for (const partition of [0, 1]) await publish("d", partition);
-  await db.quiet();
+  await db.waitForIdle();
   const [latest, offset, one] = begun.map(({ resumeId }) => ({ resumeId }));
   const sorted = async (options: Partial<EncodedSubscribeOptions>) => {
     return (await watchWithoutGroup(db, options)).got.toSorted();

@@ -39,14 +39,14 @@ export class SentPosition {
       for (let number = 0; number < topic.partitionCount; number++) this.#sent.set(number, unsent);
     }
     this.#trackNewPartitions();
-    for (const { deliveryId } of member.deliveries) this.behind(deliveryId);
+    for (const { deliveryId } of member.deliveries) this.resumeIdAfter(deliveryId);
   }
 
   /**
    * Advances past the delivery, if one is given, and returns the resume id for the current
    * position.
    */
-  behind(deliveryId?: string): string {
+  resumeIdAfter(deliveryId?: string): string {
     this.#trackNewPartitions();
     const delivery =
       deliveryId === undefined ? undefined : this.#model.dispatcher.open.find(deliveryId);

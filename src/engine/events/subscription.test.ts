@@ -131,7 +131,7 @@ test("close() ends a loop that waits, without an error", async (t) => {
     const loop = (async () => {
       for await (const { id } of subscription) assert.fail(`Nothing was published: got ${id}`);
     })();
-    await db.quiet();
+    await db.waitForIdle();
     if (end === "subscription") await subscription.close();
     else await db.engine.close();
     await loop;
@@ -148,7 +148,7 @@ test("the loop throws when the subscription cannot be opened, or is ended", asyn
       .next();
   await assert.rejects(next({ partition: 5 }), hasCode("INVALID_ARGUMENT"));
   const ended = next({});
-  await db.quiet();
+  await db.waitForIdle();
   const expectation = assert.rejects(ended, hasCode("CLOSED"));
   await db.events.deleteTopic("t");
   await expectation;

@@ -145,19 +145,19 @@ export class LocalSubscription implements EventSource, Subscriber {
    * handler has just finished and is about to acknowledge.
    */
   #next(done?: Delivery): LocalEvent | undefined {
-    while (!this.#startQueue.isTaken) {
+    while (!this.#startQueue.isStarting) {
       const delivery = this.#queue.shift();
       if (delivery === undefined) return undefined;
       // Skip deliveries that were revoked while buffered. Those of a read-only private subscriber
       // are acknowledged in advance and must not be skipped.
-      if (!delivery.isOut && !delivery.isAcknowledged) continue;
+      if (!delivery.isOpen && !delivery.isAcknowledged) continue;
       this.#taken++;
       this.#model.dispatcher.start(delivery);
       this.#model.inWork.started(delivery, done);
       this.#startQueue.begin(delivery);
       this.#wakeNext();
       const event = new LocalEvent(this.#model, delivery, this.#onAnswered);
-      if (delivery.isOut) this.#inProgress.set(delivery, event);
+      if (delivery.isOpen) this.#inProgress.set(delivery, event);
       return event;
     }
     return undefined;
@@ -268,7 +268,7 @@ class LocalEvent implements TakenEvent {
   }
 
   get isAnswered(): boolean {
-    return this.#isAnswered || this.#delivery.isStored;
+    return this.#isAnswered || this.#delivery.isSettledInTransaction;
   }
 
   get isLastAttempt(): boolean {
@@ -324,7 +324,7 @@ class LocalEvent implements TakenEvent {
    * there is no heartbeat to stop.
    */
   hold(): () => void {
-    if (this.#delivery.isOut) {
+    if (this.#delivery.isOpen) {
       this.#model.responses.extend(this.#delivery, Number.POSITIVE_INFINITY);
     }
     return () => {};

@@ -41,7 +41,7 @@ test("schedulerStatus() counts the slowest group's backlog as ready", async (t) 
   };
   await db.publishRange(0, 4);
   await db.publishRange(4, 6, db.now + 1000);
-  await db.quiet();
+  await db.waitForIdle();
   // Without a group, every fired event counts as ready.
   assert.deepEqual(await status(), [2, 4]);
   const inbox = await db.subscribe({ credits: 3 });

@@ -48,7 +48,7 @@ export class TopicAdmin {
       catalog.pause(tx, found, paused);
       return found;
     });
-    for (const group of groups.of(topic).values()) dispatcher.pausedOrNot(group);
+    for (const group of groups.of(topic).values()) dispatcher.applyPauseState(group);
     return topicInfo(topic);
   }
 
@@ -74,7 +74,7 @@ export class TopicAdmin {
   }
 
   /** Returns a "did you mean" warning if the topic does not exist but a similar name does. */
-  mistyped(ref: TopicRef, isVisible: TopicVisibility = isAny): string | undefined {
+  typoWarning(ref: TopicRef, isVisible: TopicVisibility = isAny): string | undefined {
     const name = topicRefName(ref);
     // Short names such as "t1" and "s1" all look similar, so they get no hint.
     if (name.length < HINT_LETTERS_MIN) return undefined;

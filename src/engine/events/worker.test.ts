@@ -62,13 +62,13 @@ test("at most `concurrency` events are in progress at a time", async (t) => {
 test("all handlers get events, even if one handler never waits", async (t) => {
   const { db, after, work } = await opened(t);
   const worker = work({ concurrency: 4 }, ({ id }) => (id.startsWith("quick") ? 0 : after(1000)));
-  await db.quiet();
+  await db.waitForIdle();
   for (const ids of [
     ["quick1", "quick2", "quick3", "slow1"],
     ["slow2", "slow3", "slow4"],
   ]) {
     await db.events.publishBatch(ids.map((id) => db.event(id)));
-    await db.quiet();
+    await db.waitForIdle();
   }
   assert.equal(worker.running, 4);
   await db.advance(1000);
@@ -85,7 +85,7 @@ test("two workers share a short queue evenly", async (t) => {
       await after(200);
     });
   });
-  await db.quiet();
+  await db.waitForIdle();
   await db.publishRange(0, 20);
   await db.advance(5000);
   assert.deepEqual(counts, [10, 10]);
@@ -102,7 +102,7 @@ test("an event whose handler throws is retried and then dead, while others conti
     if (id === "e1") throw new Error("Cannot be done");
     done.push(id);
   });
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(done, ["e0", "e2", "e3"]);
   await db.advance(10_000);
   assert.deepEqual(
@@ -216,7 +216,7 @@ test("close({ timeoutMs }) aborts running handlers without failing their events"
       signal.addEventListener("abort", () => reject(signal.reason as Error));
     });
   });
-  await db.quiet();
+  await db.waitForIdle();
   const closed = worker.close({ timeoutMs: 1000 });
   await db.advance(1000);
   await closed;
@@ -229,7 +229,7 @@ test("close({ timeoutMs }) does not wait for a handler that ignores its signal",
   const { db, work } = await opened(t);
   await db.publish("deaf");
   const worker = work({}, () => new Promise(() => {}));
-  await db.quiet();
+  await db.waitForIdle();
   const closed = worker.close({ timeoutMs: 1000 });
   await db.advance(1000);
   await closed;
@@ -242,7 +242,7 @@ test("a worker continues after its topic is deleted and recreated", async (t) =>
   const seen: string[] = [];
   const worker = work({}, ({ id }) => void seen.push(id));
   await db.publish("a");
-  await db.quiet();
+  await db.waitForIdle();
   await db.events.deleteTopic("t");
   await db.publish("b");
   await db.advance(2000);
@@ -268,7 +268,7 @@ test("closing the database lets handlers finish", async (t) => {
     await after(1000);
     done.push(id);
   });
-  await db.quiet();
+  await db.waitForIdle();
   const closed = db.engine.close();
   await db.advance(1000);
   await closed;

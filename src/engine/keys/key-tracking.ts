@@ -147,11 +147,11 @@ export class KeyTracking {
   /** Notifies local and remote trackers of a change that has become visible to readers. */
   changed(change: ChangedKey): void {
     this.others?.changed(change);
-    this.hear(change);
+    this.notifyLocal(change);
   }
 
   /** Notifies only this process's trackers of a change. */
-  hear(change: ChangedKey): void {
+  notifyLocal(change: ChangedKey): void {
     const { namespaceId, key, by } = change;
     this.#invalidate(joinKey(keyU32(namespaceId), key), by);
     if (this.#prefixes.size === 0) return;

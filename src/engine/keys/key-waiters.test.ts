@@ -24,7 +24,7 @@ test("one element costs one attempt, after an exclusive transaction has ended", 
     return db.run((tx, at) => popElements(tx, at, { key, end: "left", count: 1 }))?.length;
   };
   const results = Array.from({ length: 3 }, () => waiters.wait({ ...awaited, attempt }).result);
-  const turn = db.shard.turns.take(exclusiveFootprint);
+  const turn = db.shard.retryPriorities.take(exclusiveFootprint);
   await turn?.begun;
   push();
   await db.pass(1);

@@ -232,7 +232,7 @@ export class KeyWaiters {
   #attempt(waiter: Waiter, queue: Queue): void {
     const { request } = waiter;
     // Backpressure is ignored here: an attempt writes little, and later commands would overtake it.
-    const held = request.heldBy?.() ?? this.#shard.turns.exclusive?.ended;
+    const held = request.heldBy?.() ?? this.#shard.retryPriorities.exclusive?.ended;
     if (held !== undefined) {
       waiter.isHeld = true;
       void held.then(() => this.#release(waiter));

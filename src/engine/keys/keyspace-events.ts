@@ -69,7 +69,7 @@ export class KeyspaceEvents {
   }
 
   /** True if reads of missing keys are published. */
-  get tellsMisses(): boolean {
+  get publishesMisses(): boolean {
     return this.#letters.includes("m");
   }
 

@@ -65,7 +65,7 @@ export class PubSub {
   }
 
   /** Returns this process's subscribers to exactly this name. */
-  own(kind: SubscriptionKind, name: string): PubSubSubscriber[] {
+  localSubscribers(kind: SubscriptionKind, name: string): PubSubSubscriber[] {
     return [...(this.#subscribers[kind].get(name) ?? [])].filter((each) => each.isRemote !== true);
   }
 
@@ -96,7 +96,7 @@ export class PubSub {
   }
 
   /** Returns the number of subscribers that a message to the channel would reach. */
-  listeners(kind: "channel" | "shard", channel: string): number {
+  receiverCount(kind: "channel" | "shard", channel: string): number {
     let count = this.subscriberCount(kind, channel);
     if (kind === "shard") return count;
     for (const [pattern, subscribers] of this.#subscribers.pattern) {

@@ -15,7 +15,7 @@ export function protectPreparedTransactions(shard: Shard): void {
     if (!row.startsWith(documentsPrefix)) return;
     throw new CronosError("UNAVAILABLE", "Cross-shard transactions are being recovered");
   };
-  shard.spread = {
+  shard.crossShard = {
     check: (operation) => operation.peek({ put: check, delete: check, deleteRange: check }),
     copying: () => undefined,
   };

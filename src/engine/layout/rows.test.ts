@@ -15,6 +15,6 @@ test("all shards know the completed map version, also in an older directory", as
   assert.deepEqual(reached(version - 1), [false, false, false]);
   await all.until(all.engine(0).shardParts.shard.execute((tx) => tx.delete(reachedVersionKey)));
   assert.deepEqual(reached(version), [false, false, false]);
-  await all.until(all.shards(0).balancer.reached());
+  await all.until(all.shards(0).balancer.whenReached());
   assert.deepEqual(reached(version), [true, true, true]);
 });

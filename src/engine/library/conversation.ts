@@ -73,7 +73,7 @@ export class LibrarySession {
   }
 
   /** Sets the owner's name for log messages. */
-  belongsTo(owner: string): void {
+  setOwner(owner: string): void {
     this.#parts.session.owner = owner;
   }
 

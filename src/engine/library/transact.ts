@@ -33,7 +33,7 @@ export class SyncTransactionRunner {
 
   /** Throws, and fails the transaction, if called from inside a transaction function. */
   checkOutside(): void {
-    if (this.#isRunning) throw this.#shard.refuseInside();
+    if (this.#isRunning) throw this.#shard.failNestedCall();
   }
 
   /** See Database.transact(). */

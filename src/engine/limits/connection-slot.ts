@@ -14,7 +14,7 @@ export class ConnectionSlot {
   }
 
   /** Returns the first subject whose connection limit this slot would exceed. */
-  lacking(subjects: readonly LimitSubject[]): LimitSubject | undefined {
+  firstFullSubject(subjects: readonly LimitSubject[]): LimitSubject | undefined {
     return subjects.find(({ max, connections, connectionCount }) => {
       const isFull = connectionCount >= (max.connections ?? Infinity);
       return isFull && !connections.has(this.#connection);

@@ -82,7 +82,7 @@ test("set() resets a rate's debt only if the rate changes", async (t) => {
   await limits.remove(annName);
   assert.equal(limits.isOn, false);
   assert.equal(
-    limits.figures().reduce((sum, { refused }) => sum + refused, 0),
+    limits.statistics().reduce((sum, { refused }) => sum + refused, 0),
     1,
   );
 });

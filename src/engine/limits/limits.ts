@@ -142,7 +142,7 @@ export class Limits {
   admit(request: LimitedRequest): void {
     const { slot } = request;
     const subjects = this.#subjectsOf(request);
-    const full = slot?.lacking(subjects);
+    const full = slot?.firstFullSubject(subjects);
     if (full !== undefined) throw full.refuse("connections");
     slot?.move(subjects);
     const now = this.#parts.clock.monotonic();
@@ -174,7 +174,7 @@ export class Limits {
   /** Counts a connection that was opened before its limit was set, if the limit allows it. */
   assignSlot(slot: ConnectionSlot, place: RequestScope): void {
     const subjects = this.#subjectsOf(place);
-    if (slot.lacking(subjects) === undefined) slot.move(subjects);
+    if (slot.firstFullSubject(subjects) === undefined) slot.move(subjects);
   }
 
   /** Like admit(), for a write of points that has already been authorized. */
@@ -184,7 +184,7 @@ export class Limits {
     lines: Uint8Array,
   ): void {
     if (!this.isOn) return;
-    this.checkRoom(database);
+    this.checkStorageQuota(database);
     const place = { account: sender.account, key: sender.key, database };
     const counts = this.#subjectsOf(place).some(({ max }) => max.pointsPerSecond !== undefined);
     const amounts = { databaseBytes: lines.length, points: counts ? countLines(lines) : 0 };
@@ -192,7 +192,7 @@ export class Limits {
   }
 
   /** Throws LIMIT_EXCEEDED if a database of time series has used up its storage. */
-  checkRoom(database: string): void {
+  checkStorageQuota(database: string): void {
     this.#quotas.checkDatabase(database);
   }
 
@@ -221,7 +221,7 @@ export class Limits {
   }
 
   /** Returns statistics for every valid combination of subject kind and limit. */
-  figures(): readonly LimitStatistics[] {
+  statistics(): readonly LimitStatistics[] {
     const reports = this.list();
     return subjectKindNames.flatMap((kind) => {
       return limitsOfKind(kind).map((limit) => {
@@ -254,7 +254,7 @@ export class Limits {
     if (key !== undefined) add(subjects.of("keys").get(this.nameOfKey(key)));
     if (database !== undefined) add(subjects.of("databases").get(database));
     for (const namespace of namespaces) {
-      const over = subjects.over(namespace);
+      const over = subjects.forNamespace(namespace);
       // Without this check, denied requests could use up another tenant's allowance.
       if (over.length > 0 && mayEnter(account, namespace)) over.forEach(add);
     }
@@ -313,7 +313,7 @@ function take(
 
 function mayEnter(account: Account | undefined, namespace: string): boolean {
   if (account === undefined || account.access.isUnrestricted) return true;
-  return account.access.mayEnter(toBinaryString(namespace));
+  return account.access.mayUseNamespace(toBinaryString(namespace));
 }
 
 /** Counts the non-empty lines. Each counts as a point, even if it is invalid. */

@@ -146,7 +146,7 @@ export class Quotas {
     if (use?.rows === undefined) return 0;
     this.#followNamespaces();
     use.rows.begin();
-    if (use.topics.isOld) use.topics.count();
+    if (use.topics.isStale) use.topics.count();
     return use.rows.bytes + use.topics.bytes;
   }
 
@@ -183,7 +183,7 @@ export class Quotas {
   }
 
   #usesAt(path: string): NamespaceUse[] {
-    return this.#subjects.over(path).flatMap((subject) => this.#uses.get(subject) ?? []);
+    return this.#subjects.forNamespace(path).flatMap((subject) => this.#uses.get(subject) ?? []);
   }
 
   /**
@@ -216,7 +216,7 @@ export class Quotas {
     for (const use of uses) {
       const { subject, topics } = use;
       const max = (subject.max.pendingEvents ?? Infinity) - subject.elsewhere.pendingEvents;
-      if (pending > 0 && (topics.pending > max || topics.isOld || tree)) topics.count(tree);
+      if (pending > 0 && (topics.pending > max || topics.isStale || tree)) topics.count(tree);
       if (pending > 0 && topics.pending > max) throw subject.refuse("pendingEvents");
       if (!isMoved) this.#checkStorage(use, 0, tree);
     }
@@ -226,7 +226,7 @@ export class Quotas {
     const { subject, topics, rows } = use;
     const max = subject.max.storageBytes ?? Infinity;
     rows?.begin();
-    if (topics.isOld || storageOf(use) + rowBytes > max) topics.count(tree);
+    if (topics.isStale || storageOf(use) + rowBytes > max) topics.count(tree);
     if (storageOf(use) + rowBytes > max) throw subject.refuse("storageBytes");
   }
 
@@ -259,7 +259,7 @@ export class Quotas {
       this.#wait(measure === undefined ? POLL_MS : pauseMs);
       return measure !== undefined;
     } catch (error) {
-      warnings.tell("quotas", `Storage could not be measured: ${toCronosError(error).message}`);
+      warnings.warn("quotas", `Storage could not be measured: ${toCronosError(error).message}`);
       this.#wait(FAILURE_PAUSE_MS);
       return false;
     }

@@ -39,7 +39,7 @@ export class RemotePointStorageMeter {
 
   async #poll(): Promise<void> {
     const others = this.#points.map.shards.filter((shard) => shard !== META_SHARD);
-    const service = await this.#points.reach(others);
+    const service = await this.#points.whenReachable(others);
     this.#bytes = await Promise.all(others.map((shard) => service.call(shard, "bytes")));
   }
 }

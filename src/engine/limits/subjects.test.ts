@@ -34,14 +34,14 @@ test("LimitSubjects are restored from their stored rows", async () => {
   await shard.close();
 });
 
-test("LimitSubjects.over() finds a namespace and its ancestors by whole names", async () => {
+test("LimitSubjects.forNamespace() finds a namespace and its ancestors by whole names", async () => {
   const { shard, subjects } = await setUp();
   for (const name of ["a", "a.b.c", "ab"]) {
     await subjects.put({ kind: "namespaces", name }, { connections: 1 });
   }
   const over = (path: string): string =>
     subjects
-      .over(path)
+      .forNamespace(path)
       .map(({ name }) => name)
       .join();
   const paths = ["a", "a.b", "a.b.c.d", "ab.c", "abc", "", ".", "b.a"];

@@ -66,7 +66,7 @@ export class LimitSubjects {
   }
 
   /** Returns the subjects for the namespace and each of its ancestors that has limits. */
-  over(namespace: string): LimitSubject[] {
+  forNamespace(namespace: string): LimitSubject[] {
     const limited = this.of("namespaces");
     const found: LimitSubject[] = [];
     for (let depth = 0, end = 0; limited.size > 0 && depth < DEPTH_MAX && end >= 0; depth++) {

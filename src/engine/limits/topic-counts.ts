@@ -40,7 +40,7 @@ export class TopicCounts {
     this.#path = path;
   }
 
-  get isOld(): boolean {
+  get isStale(): boolean {
     return this.#parts.clock.monotonic() - this.#countedAt >= STALE_MS;
   }
 

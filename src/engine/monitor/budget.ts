@@ -37,7 +37,7 @@ export class TimeBudget {
    * Await this after each slice of work. Resolves to false once the budget is used up, and rejects
    * with CLOSED on shutdown.
    */
-  async goOn(): Promise<boolean> {
+  async mayContinue(): Promise<boolean> {
     const { clock, model } = this.#parts;
     const now = clock.monotonic();
     if (now >= this.#endsAt) return false;
@@ -52,8 +52,8 @@ export class TimeBudget {
   async complete(tallies: Iterable<Tally>): Promise<boolean> {
     for (const tally of tallies) {
       while (!tally.isComplete) {
-        tally.readOn(this.#parts.shard.tip);
-        if (!(await this.goOn()) && !tally.isComplete) return false;
+        tally.readNextSlice(this.#parts.shard.tip);
+        if (!(await this.mayContinue()) && !tally.isComplete) return false;
       }
     }
     return true;

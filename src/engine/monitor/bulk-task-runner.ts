@@ -103,7 +103,7 @@ export class BulkTaskRunner {
     id: number,
     state: Extract<BulkTaskState, "running" | "paused" | "stopped">,
   ): Promise<void> {
-    await this.#parts.shard.room();
+    await this.#parts.shard.backpressure();
     const row = this.#rows.get(id);
     if (row === undefined || isTaskFinished(row) || row.state === state) return;
     const endedAt = state === "stopped" ? this.#parts.clock.now() : undefined;
@@ -165,7 +165,7 @@ export class BulkTaskRunner {
     const { shard, clock, model } = this.#parts;
     try {
       for (;;) {
-        await shard.room();
+        await shard.backpressure();
         const task = this.#rows.get(id);
         if (task === undefined || !this.#isRunning(id)) return 0;
         const { action, dryRun = false, at = 0, perSecond } = task;

@@ -5,7 +5,8 @@ import type { WatchNotice } from "../../models/events/history/topic-watchers.ts"
 
 const topic = "t";
 const DAY_MS = 86_400_000;
-const lifeOf = (db: EngineFixture, id: string) => db.engine.monitors.of("global").life(topic, id);
+const lifeOf = (db: EngineFixture, id: string) =>
+  db.engine.monitors.of("global").eventDetails(topic, id);
 const kindsOf = async (db: EngineFixture, id: string) => {
   return (await lifeOf(db, id))?.history.map(({ kind }) => kind);
 };
@@ -98,7 +99,7 @@ test("a watcher receives fired and settled events, and the number it missed", as
   await db.publishRange(2, 702);
   await db.advance(1000);
   await db.publish("last");
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual([heard.length, heard.at(-1)?.id, heard.at(-1)?.skipped], [501, "last", 200]);
   await db.events.deleteTopic(topic);
   assert.equal(ends, 1);

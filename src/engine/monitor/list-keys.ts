@@ -73,7 +73,7 @@ export async function listKeys(
     const slice = all?.slice(place, taking) ?? scanKeySlice(parts.shard.tip, scan, taking);
     const { next }: KeySlice = await slice;
     from = next === undefined ? undefined : readableFrom(next, starts);
-    if (from !== undefined && (page.isFull || !(await budget.goOn()))) {
+    if (from !== undefined && (page.isFull || !(await budget.mayContinue()))) {
       return { levels: page.levels, items: page.items, next: encodePageToken(from) };
     }
   }

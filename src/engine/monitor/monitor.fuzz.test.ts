@@ -72,14 +72,15 @@ class World {
       await db.kill(1);
       await this.subscribe();
     }
-    await db.quiet();
+    await db.waitForIdle();
   }
 
   async known(): Promise<Known[]> {
     const known: Known[] = [];
     await this.#noteDeadLetters();
     for (const id of this.#ids) {
-      const { whereabouts: found, history = [] } = (await this.monitor.life(topic, id)) ?? {};
+      const { whereabouts: found, history = [] } =
+        (await this.monitor.eventDetails(topic, id)) ?? {};
       // An event cancelled or moved for one group remains a dead letter of the other, but loses its
       // id.
       const place = placeOf(found?.event);

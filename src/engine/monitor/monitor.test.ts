@@ -168,7 +168,7 @@ test("rates are recorded while something happens, and read by topic and group", 
   db.engine.monitors.recordRates(10_000);
   const tick = async (): Promise<void> => {
     await db.advance(10_000);
-    for (let turn = 0; turn < 10; turn++) await db.quiet();
+    for (let turn = 0; turn < 10; turn++) await db.waitForIdle();
   };
   const series = db.engine.series("_server");
   await tick();

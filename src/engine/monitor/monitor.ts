@@ -103,7 +103,7 @@ export class Monitor {
   }
 
   /** Returns an event's current state and history, or undefined if the id is unknown. */
-  async life(topicName: string, id: string): Promise<EventDetails | undefined> {
+  async eventDetails(topicName: string, id: string): Promise<EventDetails | undefined> {
     this.#viewer.require("get", topicName);
     checkWellFormed("Event id", id);
     const life = await this.#parts.reads().life(this.#idOf(topicName), id);
@@ -184,7 +184,7 @@ export class Monitor {
     await this.#parts.reads().checkGroup(topicIdsOf(topics), filter);
     contentMatcher(filter);
     if (at !== undefined) rescheduleTo(at, clock.now());
-    await this.#parts.shard.room();
+    await this.#parts.shard.backpressure();
     const { namespaceId, userName } = this.#viewer;
     const topicId = filter.topic === undefined ? undefined : this.#viewer.topic(filter.topic).id;
     const allowed = { ...request, filter: this.#allowedFilter("replay", topics, filter) };

@@ -21,7 +21,7 @@ export interface MonitorServiceParts extends BulkTaskRunnerParts, RateHistoryPar
 
 export class MonitorService {
   /** Reads the topics of the local shard. */
-  readonly own: LocalTopicReads;
+  readonly local: LocalTopicReads;
   readonly #parts: MonitorServiceParts;
   readonly #shared: SharedMonitorState;
   #sharded: (TopicReads & RemoteMonitorCalls) | undefined;
@@ -29,14 +29,14 @@ export class MonitorService {
   constructor(parts: MonitorServiceParts) {
     const tasks = new BulkTaskRunner({ ...parts, awayStep: (task) => this.#sharded?.step(task) });
     const rates = new RateHistory({ ...parts, awayPoints: (time) => this.#sharded?.points(time) });
-    this.own = new LocalTopicReads(parts, rates);
+    this.local = new LocalTopicReads(parts, rates);
     parts.shard.attach(tasks);
     this.#parts = parts;
-    this.#shared = { ...parts, tasks, rates, reads: () => this.#sharded ?? this.own };
+    this.#shared = { ...parts, tasks, rates, reads: () => this.#sharded ?? this.local };
   }
 
   /** Routes all further reads through `reads`, because topics may now be on other shards. */
-  spreadOver(reads: TopicReads & RemoteMonitorCalls): void {
+  useShardedReads(reads: TopicReads & RemoteMonitorCalls): void {
     this.#sharded = reads;
   }
 

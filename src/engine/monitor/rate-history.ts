@@ -85,7 +85,7 @@ export class RateHistory {
         .catch((thrown: unknown) => {
           // An unwritable database has already been logged elsewhere.
           if (this.#parts.shard.cause !== undefined || isCronosError(thrown, "CLOSED")) return;
-          warnings.tell("rates", `Rates could not be recorded: ${toCronosError(thrown).message}`);
+          warnings.warn("rates", `Rates could not be recorded: ${toCronosError(thrown).message}`);
         })
         .then(() => {
           this.#timer?.cancel();
@@ -105,7 +105,7 @@ export class RateHistory {
       const own = this.#pointsOf(topic, time);
       if (points.length < POINTS_MAX) points.push(...own);
       else for (const each of own) add(rests, ofNamespace(each));
-      await budget.goOn();
+      await budget.mayContinue();
     }
     return [...points, ...rests.values()];
   }

@@ -156,7 +156,7 @@ async function pageOf<Item>(
     if (schedule !== undefined && item === undefined) break;
     if (item !== undefined) schedules.push(item);
     taken++;
-    if (!(await budget.goOn())) break;
+    if (!(await budget.mayContinue())) break;
   }
   const last = taken < found.length ? found[taken - 1] : undefined;
   return {
@@ -187,7 +187,7 @@ async function firstNames(parts: MonitorParts, { topics, query }: Search, count:
   let total = 0;
   let looked = 0;
   for (const key of parts.model.schedules.keys) {
-    if (++looked % SLICE_NAMES === 0) await budget.goOn();
+    if (++looked % SLICE_NAMES === 0) await budget.mayContinue();
     const { topic, hasText } = byId.get(scheduleKeyTopic(key)) ?? {};
     if (topic === undefined) continue;
     const name = scheduleKeyName(key);

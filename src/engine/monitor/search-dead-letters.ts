@@ -66,7 +66,7 @@ export async function searchDeadLetters(
     cursor = slice.next;
     if (slice.isOver) return { items: page.items, places, scanned, complete: true };
     const complete = page.isFull || page.hasLimit;
-    if (complete || !(await budget.goOn())) {
+    if (complete || !(await budget.mayContinue())) {
       return { items: page.items, places, next: encodePageToken(cursor), scanned, complete };
     }
   }

@@ -120,7 +120,7 @@ export async function searchEvents(
         known || scanEventSlice(shard.tip, scan, { open: model.dispatcher.open, cursor, take });
       scanned += slice.scanned;
       cursor = slice.next;
-      isInTime = await budget.goOn();
+      isInTime = await budget.mayContinue();
     }
   }
   return { items: page.items, scanned, complete: true };

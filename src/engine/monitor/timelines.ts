@@ -56,7 +56,7 @@ export class TimelineReader {
       }
       const source = { topic, groups: sharedGroups(model, topic), edges, sequences };
       read.push({ topic: topic.name, ...timelineOf(shard.tip, source) });
-      if (!(await budget.goOn())) break;
+      if (!(await budget.mayContinue())) break;
     }
     const complete = isCounted && groups.every(({ isIndexed }) => isIndexed);
     return { now, edges, topics: read, complete };

@@ -6,7 +6,7 @@ test("reading a deleted topic returns nothing instead of an error", async (t) =>
   const world = await TopicShards.start(t, { count: 1 });
   await world.publish("t", 1);
   const { id } = world.model(0).catalog.get("t");
-  const { own } = world.all.engine(0).monitors;
+  const { local: own } = world.all.engine(0).monitors;
   const read = () => {
     const all = [own.topics([id]), own.life(id, "t-0"), own.search([id], { topic: "t" })] as const;
     return world.done(Promise.all(all));

@@ -201,7 +201,7 @@ export class LocalTopicReads implements TopicReads {
   /** Runs one step of a task that is stored on another shard. */
   async step(task: BulkTaskRow): Promise<Omit<BulkTaskStep, "change">> {
     const { shard } = this.#parts;
-    await shard.room();
+    await shard.backpressure();
     const { row, count, change } = nextTaskStep(this.#parts, task);
     if (count === 0 || task.dryRun === true) return { row, count };
     shard.run((tx) => {
@@ -231,7 +231,7 @@ export async function mapInSlices<Item, Result>(
   const results: Result[] = [];
   for (const item of items) {
     results.push(read(item));
-    await budget.goOn();
+    await budget.mayContinue();
   }
   return results;
 }

@@ -8,7 +8,7 @@ function diskOf(folders: Readonly<Record<string, readonly string[]>>, refusal?: 
   return {
     closed,
     list: async (path: string) => [...(folders[path] ?? [])],
-    takeFromOthers: async (path: string) => {
+    revokeWorldAccess: async (path: string) => {
       if (refusal !== undefined) throw refusal;
       closed.push(path);
       return path in folders;

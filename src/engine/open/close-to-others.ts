@@ -15,24 +15,24 @@ function isOurs(name: string): boolean {
 
 /** Removes world access from the database's files in `path`. Logs one warning if that fails. */
 export async function removeWorldAccess(
-  disk: Pick<Disk, "list" | "takeFromOthers">,
+  disk: Pick<Disk, "list" | "revokeWorldAccess">,
   path: string,
   warn: (message: string) => void,
 ): Promise<void> {
   try {
     const names = await disk.list(path);
     // A directory that also has other content, such as a home directory, is left unchanged.
-    if (names.every(isOurs)) await disk.takeFromOthers(path);
+    if (names.every(isOurs)) await disk.revokeWorldAccess(path);
     for (const name of names) {
-      if (isOurs(name) && !folders.includes(name)) await disk.takeFromOthers(`${path}/${name}`);
+      if (isOurs(name) && !folders.includes(name)) await disk.revokeWorldAccess(`${path}/${name}`);
     }
     // A folder that is already restricted is skipped, because its files are unreachable anyway.
     for (const folder of folders) {
       const directory = `${path}/${folder}`;
-      if (!(await disk.takeFromOthers(directory))) continue;
+      if (!(await disk.revokeWorldAccess(directory))) continue;
       for (const name of await disk.list(directory)) {
         if (!folders.includes(`${folder}/${name}`)) {
-          await disk.takeFromOthers(`${directory}/${name}`);
+          await disk.revokeWorldAccess(`${directory}/${name}`);
         }
       }
     }

@@ -49,7 +49,7 @@ export class DamageReports {
     const name = view === undefined || key === undefined ? undefined : describeRowInView(view, key);
     const what = name === undefined ? file : `${name} in ${file}`;
     this.#metrics.count("damagedReads");
-    this.#warnings.tell("damage", `Cannot read ${what}: ${problem}`);
+    this.#warnings.warn("damage", `Cannot read ${what}: ${problem}`);
     return name;
   };
 

@@ -96,7 +96,7 @@ async function isOtherDatabase(options: EnterClusterOptions): Promise<boolean> {
     forMs: LEASE_TIMEOUT_MS,
     isTransient: isTransientReadError,
   };
-  await retry(options.clock, rule, () => lease.look());
+  await retry(options.clock, rule, () => lease.poll());
   return (lease.claim.database ?? own) !== own;
 }
 

@@ -188,7 +188,7 @@ export async function applyLog(
     while (replica.index < to) {
       for (const record of await inTime(source.next())) {
         if (record.index > to) break;
-        await follower.room();
+        await follower.backpressure();
         follower.apply(record);
       }
     }

@@ -32,5 +32,5 @@ export function visibleLimits(
 /** Returns true if the account may use the namespace or one of its descendants. */
 function worksIn({ access }: Account, namespace: string): boolean {
   const isBelow = (rule: string): boolean => globPrefix(rule).startsWith(`${namespace}.`);
-  return access.mayEnter(namespace) || access.state.namespaces.some(isBelow);
+  return access.mayUseNamespace(namespace) || access.state.namespaces.some(isBelow);
 }

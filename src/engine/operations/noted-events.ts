@@ -27,7 +27,7 @@ export function auditedEvents<Events extends EventsApi>(
       return async (...args: readonly unknown[]): Promise<unknown> => {
         const result: unknown = await Reflect.apply(value, events, args);
         const entry = audit(args, result, actor);
-        if (entry !== false) await changes.note(actor, { ...entry, namespace });
+        if (entry !== false) await changes.record(actor, { ...entry, namespace });
         return result;
       };
     },

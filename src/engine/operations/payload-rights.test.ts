@@ -36,7 +36,7 @@ test("payloads are shown and searchable only with the payload permission", async
       ...(await monitor.search({ text: "LATER" })).items,
       ...(await monitor.deadLetters({})).items,
       ...(await monitor.schedules({})).schedules,
-      (await monitor.life(topic, "dead"))?.whereabouts?.event,
+      (await monitor.eventDetails(topic, "dead"))?.whereabouts?.event,
     ];
     for await (const event of events.replay({ topic })) items.push(event);
     const payloads = items.map((item) => String(Buffer.from(item?.payload ?? "none")));

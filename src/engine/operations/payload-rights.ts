@@ -31,7 +31,7 @@ export function maySeePayloads(access: Access, operation: string, topic: string)
     asked = { command, categories: categories.filter((each) => each !== "observe"), rules };
     commands.set(operation, asked);
   }
-  return access.mayShowBy(Buffer.from(topic).toString("latin1"), asked);
+  return access.mayRunAndShow(Buffer.from(topic).toString("latin1"), asked);
 }
 
 export interface WithPayload {

@@ -117,7 +117,7 @@ export class SeriesAccess {
    * Returns the principal for a connection that is logged in as `account`, or throws
    * UNAUTHENTICATED.
    */
-  callerOver(account: Account, client: string): SeriesPrincipal {
+  connectionPrincipal(account: Account, client: string): SeriesPrincipal {
     if (!this.#isRequired || !account.access.state.noPassword) return userPrincipal(account);
     this.#log({ reason: "auth", object: "series", user: account.name, client });
     const text = "Time series need a user with a password here: AUTH first";
@@ -233,7 +233,7 @@ export class SeriesAccess {
   }
 
   /** Returns the caller's identity and permissions in the form that the query service needs. */
-  askerOf(caller: SeriesCaller, client?: string): QueryCaller {
+  queryCallerOf(caller: SeriesCaller, client?: string): QueryCaller {
     const account = caller === "nobody" ? undefined : caller.account;
     return {
       id: caller === "nobody" ? caller : caller.id,
@@ -243,7 +243,7 @@ export class SeriesAccess {
       get isAdmin() {
         return caller !== "nobody" && caller.isAdmin;
       },
-      sees: (database) => this.sees(caller, database),
+      maySee: (database) => this.sees(caller, database),
       mayRead: (database) => this.#reads(caller, database),
     };
   }

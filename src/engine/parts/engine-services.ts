@@ -230,7 +230,7 @@ export class EngineServices {
       shard,
       models,
       writes: this.seriesWrites,
-      checkRoom: (database) => this.limits.checkRoom(database),
+      checkRoom: (database) => this.limits.checkStorageQuota(database),
       events: model,
       sendPoints: this.#parts.sendPoints,
       rights: new SeriesWorkPermissions(users, models.catalog),

@@ -51,7 +51,7 @@ export function shardOptions(parts: EngineParts): ShardOptions {
     onRefused: () => metrics.count("writesRefused"),
     onSnapshotEnded: ({ message }) => {
       metrics.count("snapshotsEnded");
-      rare.tell("snapshots", message);
+      rare.warn("snapshots", message);
     },
     onStateChange: (cause) => {
       if (cause === undefined) warn("Database is writable again");

@@ -49,7 +49,7 @@ export function openQueries(engine: Services, parts: QueryParts): QueryService {
     models: engine.seriesModels,
     select: executeSelect,
     write: async (request) => {
-      engine.limits.checkRoom(request.database);
+      engine.limits.checkStorageQuota(request.database);
       return engine.seriesWrites.write(request);
     },
     access: { users: engine.seriesUsers, keys: engine.seriesKeys, changes: engine.users.changes },
@@ -63,7 +63,7 @@ export function openQueries(engine: Services, parts: QueryParts): QueryService {
     },
     runContinuous: (statement) => engine.seriesWork.runContinuous(statement),
     onDefined: (kind) => {
-      engine.seriesWork.defined();
+      engine.seriesWork.definitionsChanged();
       if (changesPolicies.has(kind) || kind === "alter measurement") parts.onPolicies();
     },
   });

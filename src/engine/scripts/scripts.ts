@@ -105,7 +105,7 @@ export class Scripts {
     this.#random = parts.random;
     this.#limits = limitsOf(parts.settings);
     this.#gauges = { monotonicMs: () => parts.clock.monotonic(), heapBytes };
-    this.#warn = (message) => warnings.tell("log", `A script logged ${JSON.stringify(message)}`);
+    this.#warn = (message) => warnings.warn("log", `A script logged ${JSON.stringify(message)}`);
   }
 
   changeSettings(settings: EngineSettings): void {
@@ -149,7 +149,7 @@ export class Scripts {
       const cached = this.#compiled(source);
       if (!isShared && !cached.isShared) this.share?.(source);
       cached.isShared = true;
-      if (cached.isStored || this.#shard.room() !== undefined) return;
+      if (cached.isStored || this.#shard.backpressure() !== undefined) return;
       this.#shard.run((tx) => evaluatedScripts.add(tx, cached.script.sha, source));
       cached.isStored = true;
     } catch (error) {
@@ -211,7 +211,7 @@ export class Scripts {
       const ms = Math.ceil(this.#gauges.monotonicMs() - since);
       if (this.slowMs > 0 && ms > this.slowMs) {
         const text = `Script ${script.functionName ?? script.sha} blocked its shard for ${ms} ms`;
-        this.#warnings.tell("slow", `${text}: busy-reply-threshold is ${this.slowMs} ms`);
+        this.#warnings.warn("slow", `${text}: busy-reply-threshold is ${this.slowMs} ms`);
       }
     }
   }

@@ -181,7 +181,7 @@ export class CallContext {
 
   /** Returns a promise to await before the next write() if the shard is applying backpressure. */
   room(): Promise<void> | undefined {
-    return this.transaction === undefined ? this.#state.shard.room() : undefined;
+    return this.transaction === undefined ? this.#state.shard.backpressure() : undefined;
   }
 
   /** True if the reply must wait for settled(). See Visibility.pending. */

@@ -23,7 +23,7 @@ export class Interruptions {
   }
 
   /** Tracks an operation that runs in another process. `pass` forwards an interrupt to it. */
-  elsewhere<T>(result: Promise<T>, pass: () => void): Promise<T> {
+  trackRemote<T>(result: Promise<T>, pass: () => void): Promise<T> {
     const operation = { isInterrupted: false, pass };
     const running = (claim.by ?? this).#running;
     const end = (): void => void running.delete(operation);

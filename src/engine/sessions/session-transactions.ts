@@ -61,7 +61,7 @@ export class SessionTransactions {
     this.#state.namespaceNames.clear();
     const failed = isExclusive ? exclusiveFootprint : this.#failed;
     this.#failed = undefined;
-    const turn = failed === undefined ? undefined : this.#parts.shard.turns.take(failed);
+    const turn = failed === undefined ? undefined : this.#parts.shard.retryPriorities.take(failed);
     if (isExclusive && turn !== undefined) turn.onOverdue = (ms) => this.#heldTooLong(ms);
     if (turn !== undefined) return this.#beginWithPriority(turn);
     if (isExclusive) {
@@ -74,12 +74,12 @@ export class SessionTransactions {
   readonly #reportTimeout = (timeoutMs: number): void => {
     this.#parts.metrics.count("transactionTimeouts");
     const time = `${timeoutMs / 1_000} s`;
-    this.#parts.warnings.tell("timeout", `Transaction was rolled back: it was idle for ${time}`);
+    this.#parts.warnings.warn("timeout", `Transaction was rolled back: it was idle for ${time}`);
   };
 
   #heldTooLong(ms: number): void {
     const what = `${this.#session.owner} blocked all other writes for ${(ms / 1000).toFixed(1)} s`;
-    this.#parts.warnings.tell(
+    this.#parts.warnings.warn(
       "exclusive",
       `Exclusive transaction exceeded its time limit: ${what}`,
     );

@@ -68,7 +68,7 @@ export class SessionWatches {
     if (this.#hadConflict) {
       this.#hadConflict = false;
       const footprint = this.#footprint(session.keys(), names);
-      const priority = this.#shard.turns.take(footprint, WATCH_IDLE_MS_MAX);
+      const priority = this.#shard.retryPriorities.take(footprint, WATCH_IDLE_MS_MAX);
       const { context } = session;
       await priority?.begun;
       if (context.isAbandoned) return priority?.end();

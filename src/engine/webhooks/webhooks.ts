@@ -90,7 +90,7 @@ interface Stored {
 
 export class Webhooks {
   /** The store for the local shard's webhooks. */
-  readonly own: WebhookStore = {
+  readonly localStore: WebhookStore = {
     list: async (namespaceId) => {
       const stored = this.#stored().filter(({ group }) => group.topic.namespaceId === namespaceId);
       return stored.map((each) => {
@@ -103,7 +103,7 @@ export class Webhooks {
   /**
    * The store in use. With several shards, it is replaced by one that routes to each topic's shard.
    */
-  store = this.own;
+  store = this.localStore;
   readonly #parts: WebhooksParts;
   /**
    * The running workers, keyed by group id and definition, so that a change restarts the worker.
@@ -361,7 +361,7 @@ export class Webhooks {
   }
 
   #warn(group: Group, what: string): void {
-    this.#parts.warnings.tell("webhooks", `${titleOf(group)} ${what}`);
+    this.#parts.warnings.warn("webhooks", `${titleOf(group)} ${what}`);
   }
 }
 

@@ -195,7 +195,7 @@ export class WorkflowExecution {
     timer.cancel();
     if (this.#hasChanged) return;
     if (this.#history.hasUnsaved) await this.#history.save();
-    if (this.#runner.awaitsOthers) await this.#history.refresh();
+    if (this.#runner.awaitsSignalOrChild) await this.#history.refresh();
   }
 
   /**
@@ -207,9 +207,9 @@ export class WorkflowExecution {
     const { store, history, event } = this.#parts;
     const runner = this.#runner;
     const suspend = (tx: JobTransaction): Awaitable<boolean> => {
-      this.#isSuspended = !(runner.hasNews && mayAdvance);
+      this.#isSuspended = !(runner.hasEndedWaits && mayAdvance);
       if (!this.#isSuspended) return false;
-      const at = runner.hasNews
+      const at = runner.hasEndedWaits
         ? tx.now
         : Math.min(Math.max(runner.nextAt, tx.now), HELD_EVENT_DUE_TIME);
       const changes = resolveAll<unknown>([
@@ -219,7 +219,7 @@ export class WorkflowExecution {
       ]);
       return andThen(changes, () => true);
     };
-    if (!runner.awaitsOthers) return store.write(suspend);
+    if (!runner.awaitsSignalOrChild) return store.write(suspend);
     return store.transact(async (tx) => {
       await history.refresh(tx);
       return suspend(tx);

@@ -60,7 +60,7 @@ export class StepRunner {
   }
 
   /** Whether any step is waiting for a signal or a child run. */
-  get awaitsOthers(): boolean {
+  get awaitsSignalOrChild(): boolean {
     return [...this.#plans.values()].some(({ kind }) => kind === "signal" || kind === "child");
   }
 
@@ -71,7 +71,7 @@ export class StepRunner {
   }
 
   /** Whether a step can end, because its signal or its child's outcome has been read. */
-  get hasNews(): boolean {
+  get hasEndedWaits(): boolean {
     return this.#endedWaits(Number.NEGATIVE_INFINITY).length > 0;
   }
 
@@ -118,7 +118,7 @@ export class StepRunner {
     const now = this.#parts.now();
     const hasTimeout = this.#due("sleep").length + this.#due("signal").length > 0;
     // A timer must not win against a signal that came in time.
-    if (hasTimeout && this.awaitsOthers) await this.#history.refresh();
+    if (hasTimeout && this.awaitsSignalOrChild) await this.#history.refresh();
     const ended = this.#endedWaits(now);
     for (const { index, end } of ended) this.#end(index, () => end);
     if (ended.length > 0) await this.#history.save();

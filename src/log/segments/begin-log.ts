@@ -40,7 +40,7 @@ export async function beginLog(
     if (segment.path !== path) await disk.remove(segment.path);
   }
   await disk.syncDirectory(directory);
-  end.reached(before.index);
+  end.recordDurableIndex(before.index);
   await end.finish();
 }
 

@@ -27,7 +27,7 @@ test("PinnedLogReader reads what was trimmed meanwhile, and LogCopyWriter writes
   };
   await append(5);
   const held = new PinnedSegments({ ...parts, directory: "log" });
-  await held.look();
+  await held.poll();
   await log.trim(logIndex(5));
   await append(4);
   // Add a half-finished write after the end of the log.
@@ -62,7 +62,7 @@ test("PinnedLogReader reads what was trimmed meanwhile, and LogCopyWriter writes
   await held.close();
 
   const late = new PinnedSegments({ ...parts, directory: "log" });
-  await late.look();
+  await late.poll();
   const missing = new PinnedLogReader(late, parts.clock, { after: 3, target: 8, untilTime: 100 });
   await assert.rejects(missing.bytes().next(), hasCode("CORRUPTION"));
   await late.close();
@@ -84,7 +84,7 @@ test("PinnedLogReader begins in the middle of a long segment, and reports damage
   }
   await log.close();
   const held = new PinnedSegments({ ...parts, directory: "log" });
-  await held.look();
+  await held.poll();
   const read = async (after: number, target: number): Promise<number[]> => {
     const records = new PinnedLogReader(held, parts.clock, { after, target, untilTime: 100 });
     const first: number[] = [];

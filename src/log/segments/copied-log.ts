@@ -86,7 +86,7 @@ export class LogCopyWriter {
     if (this.#writer.offset > segmentHeaderBytes) await this.#writeMarked(this.#head.index);
     await this.#writer.sync();
     await this.#writer.complete();
-    this.#end.reached(this.#head.index);
+    this.#end.recordDurableIndex(this.#head.index);
     await this.#end.finish();
   }
 

@@ -111,7 +111,7 @@ export async function truncateLog(
     return;
   }
   const end = await LogEndFile.open(disk, directory);
-  end.reached(head);
+  end.recordDurableIndex(head);
   await end.finish();
 }
 

@@ -103,7 +103,7 @@ export class PinnedLogReader {
         }
         continue;
       }
-      await this.#segments.look();
+      await this.#segments.poll();
       const next = scanner.index + 1;
       if (next > firstIndex && this.#segments.file(next) !== undefined) return next;
       const reached = { offset: step.offset, index: scanner.index };

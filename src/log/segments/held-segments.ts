@@ -37,13 +37,13 @@ export class PinnedSegments {
 
   /** Opens the existing segments and starts polling for new ones. */
   async follow(): Promise<void> {
-    await this.look();
+    await this.poll();
     if (this.#isClosed) return;
     this.#timer = this.#clock.after(POLL_MS, () => void this.follow().catch(() => {}));
   }
 
   /** Opens any segments that were created since the last poll. */
-  look(): Promise<void> {
+  poll(): Promise<void> {
     this.#polling = this.#polling.catch(() => {}).then(() => this.#poll());
     return this.#polling;
   }

@@ -124,7 +124,7 @@ export class LogEndFile {
   }
 
   /** Notes in the file that all records up to `index` are durable. */
-  reached(index: number): void {
+  recordDurableIndex(index: number): void {
     if (this.#writer === undefined) return;
     this.#bytes.writeUInt32LE(index % 2 ** 32, 8);
     this.#bytes.writeUInt32LE(Math.floor(index / 2 ** 32), 12);

@@ -329,7 +329,7 @@ export class SegmentAppender {
 
   #reportSynced(startMs: number): void {
     const durationMs = this.#components.clock.monotonic() - startMs;
-    this.#end.reached(this.#synced.position.index);
+    this.#end.recordDurableIndex(this.#synced.position.index);
     this.#events.synced(durationMs);
   }
 

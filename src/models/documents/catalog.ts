@@ -68,7 +68,7 @@ export class BucketCatalog {
   }
 
   /** Reads the bucket's definition from a newer view. Throws if its documents have since moved. */
-  again(view: ReadView, bucket: Bucket): Bucket | undefined {
+  reload(view: ReadView, bucket: Bucket): Bucket | undefined {
     const now = this.find(view, bucket.namespaceId, bucket.name);
     if (now?.placement === undefined) return now;
     const isSame = String(now.placement.shards) === String(placementOf(bucket).shards);

@@ -16,7 +16,8 @@ async function fixture() {
   const { shard, clock } = await openTestShard();
   const log = new ChangeLog(() => {});
   const add = (...changes: readonly StoredChange[]) => shard.run((tx) => log.add(tx, changes));
-  const keeps = (bucket: string) => shard.run((tx) => log.keeps(tx, { ...place, bucket }));
+  const keeps = (bucket: string) =>
+    shard.run((tx) => log.storesChangesOf(tx, { ...place, bucket }));
   return { shard, clock, log, add, keeps };
 }
 
@@ -40,7 +41,7 @@ test("changes of watched scopes are retained for a day", async () => {
   );
   // The watch has expired, so changes are no longer stored.
   assert.deepEqual(
-    [log.isKeeping, oldestChangeNumber(shard.tip), nextChangeNumber(shard.tip)],
+    [log.hasWatchedScopes, oldestChangeNumber(shard.tip), nextChangeNumber(shard.tip)],
     [false, 4, 4],
   );
   await shard.close();
@@ -56,7 +57,7 @@ test("prune() deletes unexpired changes only if they have been read", async () =
   );
   assert.equal(oldestChangeNumber(shard.tip), 1);
   shard.run((tx) => log.prune(tx, 3));
-  assert.deepEqual([oldestChangeNumber(shard.tip), log.isKeeping], [3, true]);
+  assert.deepEqual([oldestChangeNumber(shard.tip), log.hasWatchedScopes], [3, true]);
   await shard.close();
 });
 
@@ -68,7 +69,7 @@ test("a scope that an earlier version stored is complete from its oldest change"
   const entry = [new Binary(0, Buffer.alloc(0)), 1n, BigInt(clock.now() + CHANGE_RETENTION_MS)];
   shard.run((tx) => tx.put(watchedScopesKey, encodeDocument(new Map([["0", entry]]))));
   log.rebuild(shard.tip, shard.now);
-  assert.deepEqual(log.kept(encodeWatchedScope("n", "b")), { since: 1, from: began });
+  assert.deepEqual(log.retainedHistory(encodeWatchedScope("n", "b")), { since: 1, from: began });
   await shard.close();
 });
 
@@ -87,7 +88,7 @@ test("after a restart only the buckets that were changed have lost history", asy
   ];
   for (const scope of scopes) shard.run((tx) => log.watch(tx, scope));
   assert.deepEqual(
-    scopes.map((scope) => log.kept(scope)?.from),
+    scopes.map((scope) => log.retainedHistory(scope)?.from),
     [began + 1, 0, 0, began + 1],
   );
   await shard.close();
@@ -105,7 +106,7 @@ test("pruning shortens the history only of the scopes that lose a change", async
   shard.run((tx) => log.prune(tx, Number.POSITIVE_INFINITY));
   const after = clock.now() + 1;
   assert.deepEqual(
-    scopes.map((scope) => log.kept(scope)?.from),
+    scopes.map((scope) => log.retainedHistory(scope)?.from),
     [after, 0, after],
   );
   await shard.close();
@@ -116,9 +117,12 @@ test("watched scopes survive a restart", async () => {
   shard.run((tx) => log.watch(tx, encodeWatchedScope()));
   const other = new ChangeLog(() => {});
   other.rebuild(shard.tip, shard.now);
-  assert.deepEqual(other.kept("")?.since, log.kept("")?.since ?? assert.fail());
+  assert.deepEqual(
+    other.retainedHistory("")?.since,
+    log.retainedHistory("")?.since ?? assert.fail(),
+  );
   assert.equal(
-    shard.run((tx) => other.keeps(tx, place)),
+    shard.run((tx) => other.storesChangesOf(tx, place)),
     true,
   );
   await shard.close();

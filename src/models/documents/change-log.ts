@@ -91,7 +91,7 @@ export class ChangeLog {
   /**
    * Returns whether the scope has documents on other shards, whose recent changes are not local.
    */
-  isSpread: (scope: WatchedScope) => boolean = () => false;
+  isSharded: (scope: WatchedScope) => boolean = () => false;
   readonly #onDurable: () => void;
   readonly #recent = new RecentChanges();
   #watched: WatchedScopes = new Map();
@@ -126,7 +126,7 @@ export class ChangeLog {
    * if `writes` has discarded its documents. The row of watched scopes is read regardless, so that
    * a prepared transaction locks it.
    */
-  keeps(tx: Transaction, place: QualifiedBucketName, writes?: UnwatchedWrites): boolean {
+  storesChangesOf(tx: Transaction, place: QualifiedBucketName, writes?: UnwatchedWrites): boolean {
     if (isWatched(this.#watched, place)) return true;
     if (tx.assume === undefined) return false;
     tx.get(watchedScopesKey);
@@ -178,8 +178,8 @@ export class ChangeLog {
     const newestAt = recent.newestAt(scope);
     tx.onApplied(() => {
       recent.remove(scope);
-      if (scope === "") recent.loseAll(newestAt);
-      else recent.lose(changedIn(scope), newestAt);
+      if (scope === "") recent.markAllLost(newestAt);
+      else recent.markLost(changedIn(scope), newestAt);
     });
     return part;
   }
@@ -192,7 +192,7 @@ export class ChangeLog {
   }
 
   /** Returns the start of the scope's stored history, or undefined if it is not watched. */
-  kept(scope: WatchedScope): RetainedHistory | undefined {
+  retainedHistory(scope: WatchedScope): RetainedHistory | undefined {
     return retainedHistoryOf(this.#watched, scope);
   }
 
@@ -209,7 +209,7 @@ export class ChangeLog {
     }, bytes);
   }
 
-  /** Records document writes to a bucket for which keeps() returned false. */
+  /** Records document writes to a bucket for which storesChangesOf() returned false. */
   addUnwatched(tx: Transaction, place: ChangedBucket, writes: UnwatchedWrites): void {
     if (writes.count === 0) return;
     tx.atCommit((own) => {
@@ -223,7 +223,7 @@ export class ChangeLog {
 
   /** Records a change without documents, such as a drop, whether or not its scope is watched. */
   note(tx: Transaction, change: StoredChange): void {
-    const isKept = bucketsOfChange(change).some((place) => this.keeps(tx, place));
+    const isKept = bucketsOfChange(change).some((place) => this.storesChangesOf(tx, place));
     if (isKept) this.add(tx, [change]);
     else if (tx.assume !== undefined) return tx.atCommit((own) => this.note(own, change), 0);
     if (!isKept || !isOfOneBucket(change)) this.#noteUnwatched(tx, change);
@@ -248,14 +248,14 @@ export class ChangeLog {
           if (isOfOneBucket(change)) this.#recent.addOther(change, now, bytesOfChange(change));
           // If this change were later stored for one of its buckets, it would precede the recent
           // changes of the other buckets. It is therefore marked as lost.
-          else this.#recent.lose(changed, now);
+          else this.#recent.markLost(changed, now);
         });
       }
     }, 0);
   }
 
   /** Whether prune() may have something to do. */
-  get isKeeping(): boolean {
+  get hasWatchedScopes(): boolean {
     return this.#watched.size > 0;
   }
 
@@ -310,7 +310,7 @@ export class ChangeLog {
     // If part of the scope already has stored changes, appending older ones would break the order.
     const tooOldAt = parts.length === 0 ? -1 : newestUntil(lastChangeStoredAt(tx));
     let from = Math.max(recent.lostAt(scope), storesRecent ? tooOldAt : newestAt) + 1;
-    if (others === undefined && this.isSpread(scope)) from = tx.now + 1;
+    if (others === undefined && this.isSharded(scope)) from = tx.now + 1;
     for (const { lostAt } of others ?? []) from = Math.max(from, lostAt + 1);
     for (const [, part] of parts) from = Math.max(from, part.from);
     // Resume tokens issued so far become invalid unless they are newer than all lost changes.
@@ -325,7 +325,7 @@ export class ChangeLog {
       recent.remove(scope);
       // The changes have left memory, so a wider scope can no longer store them in order.
       const wider = enclosingScopes(scope)[1];
-      if (wider !== undefined) recent.lose(wider, newestAt);
+      if (wider !== undefined) recent.markLost(wider, newestAt);
     });
     return { since, from };
   }
@@ -338,8 +338,8 @@ export class ChangeLog {
     const changed = changedIn(scope);
     this.#timesIn(tx).note(tx, changed);
     tx.onApplied(() => {
-      if (scope === "") this.#recent.loseAll(now);
-      else this.#recent.lose(changed, now);
+      if (scope === "") this.#recent.markAllLost(now);
+      else this.#recent.markLost(changed, now);
     });
   }
 
@@ -350,8 +350,8 @@ export class ChangeLog {
   #timesIn(view: ReadView): ChangeTimes {
     if (this.#times !== undefined) return this.#times;
     const times = new ChangeTimes(view, this.#untracked);
-    this.#recent.reset(times.ofAll);
-    for (const [changed, time] of times.byScope) this.#recent.lose(changed, time);
+    this.#recent.reset(times.defaultTime);
+    for (const [changed, time] of times.byScope) this.#recent.markLost(changed, time);
     return (this.#times = times);
   }
 

@@ -16,7 +16,7 @@ test("recorded times are read back regardless of the time of the last log record
     ["n\0ä", began + 2],
     ["n\0b", began + 1],
   ]);
-  assert.deepEqual([later.ofAll, later.byScope], [-1, wanted]);
+  assert.deepEqual([later.defaultTime, later.byScope], [-1, wanted]);
   await shard.close();
 });
 
@@ -25,6 +25,6 @@ test("beyond the limit, the times of all scopes collapse into a single time", as
   const times = new ChangeTimes(shard.tip, -1);
   for (let at = 0; at <= SCOPES_MAX; at++) shard.run((tx) => times.note(tx, `n\0${at}`));
   const later = new ChangeTimes(shard.tip, -1);
-  assert.deepEqual([later.ofAll, later.byScope.size], [clock.now(), 0]);
+  assert.deepEqual([later.defaultTime, later.byScope.size], [clock.now(), 0]);
   await shard.close();
 });

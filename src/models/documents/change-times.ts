@@ -49,7 +49,7 @@ export class ChangeTimes {
   }
 
   /** The last-change time of scopes that have no row of their own, in Unix ms, or -1 if none. */
-  get ofAll(): number {
+  get defaultTime(): number {
     return this.#all;
   }
 

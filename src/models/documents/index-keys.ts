@@ -145,7 +145,7 @@ export class IndexKeyExtractor {
     let isEmpty = true;
     while (elements.next()) {
       isEmpty = false;
-      const element = elements.keep();
+      const element = elements.toRawValue();
       const next = places.map((place, at) => {
         return place.isAtArray ? enter(this.#paths[at] as Path, place, element) : place;
       });
@@ -213,9 +213,9 @@ function follow(
     next++;
     if (found === undefined) return { value: undefined, depth: next, isAtArray: false };
     if (found.type === bsonTypes.array) {
-      return followArray(path, found.keep(), next);
+      return followArray(path, found.toRawValue(), next);
     }
-    if (next === names.length) return { value: found.keep(), depth: next, isAtArray: false };
+    if (next === names.length) return { value: found.toRawValue(), depth: next, isAtArray: false };
     if (found.type !== bsonTypes.document) {
       return { value: undefined, depth: next, isAtArray: false };
     }
@@ -234,8 +234,8 @@ function followArray(path: Path, array: RawValue, depth: number): PathPosition {
     if (element !== undefined && !haveField(array, name)) {
       const place =
         element.type === bsonTypes.array
-          ? followArray(path, element.keep(), depth + 1)
-          : enter(path, { value: array, depth: depth + 1, isAtArray: true }, element.keep());
+          ? followArray(path, element.toRawValue(), depth + 1)
+          : enter(path, { value: array, depth: depth + 1, isAtArray: true }, element.toRawValue());
       return { ...place, isInArray: true };
     }
   }

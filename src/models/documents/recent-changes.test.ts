@@ -32,7 +32,7 @@ for (const size of [0, 1000, RING_BYTES / 7]) {
 
 test("a lost change of a whole namespace is lost for each of its buckets", () => {
   const recent = new RecentChanges();
-  recent.lose(encodeWatchedScope("n", ""), 5);
+  recent.markLost(encodeWatchedScope("n", ""), 5);
   const scopes = [
     encodeWatchedScope(),
     encodeWatchedScope("n"),

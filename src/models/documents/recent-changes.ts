@@ -77,7 +77,7 @@ export class RecentChanges {
   }
 
   addWrites(place: ChangedBucket, writes: UnwatchedWrites, time: number): void {
-    if (!writes.fits) return this.lose(encodeWatchedScope(place.namespace, place.bucket), time);
+    if (!writes.fits) return this.markLost(encodeWatchedScope(place.namespace, place.bucket), time);
     const ring = (this.#ring ??= Buffer.allocUnsafeSlow(RING_BYTES));
     const left = RING_BYTES - (this.#end % RING_BYTES);
     const start = writes.bytes > left ? this.#end + left : this.#end;
@@ -109,14 +109,14 @@ export class RecentChanges {
   }
 
   /** Marks the changes in `changed` as lost up to `time`. Affected feeds must start later. */
-  lose(changed: WatchedScope, time: number): void {
+  markLost(changed: WatchedScope, time: number): void {
     if (time > (this.#lost.get(changed) ?? this.#allLostAt)) this.#lost.set(changed, time);
     if (this.#lost.size <= LOST_MAX) return;
-    this.loseAll(this.lostAt(encodeWatchedScope()));
+    this.markAllLost(this.lostAt(encodeWatchedScope()));
     this.#lost.clear();
   }
 
-  loseAll(time: number): void {
+  markAllLost(time: number): void {
     this.#allLostAt = Math.max(this.#allLostAt, time);
   }
 
@@ -181,7 +181,7 @@ export class RecentChanges {
     for (let old = entries[this.#first]; old !== undefined; old = entries[++this.#first]) {
       if (this.#count <= RECENT_CHANGES_MAX && old.start >= this.#end - RING_BYTES) break;
       this.#count -= old.count;
-      this.lose(encodeWatchedScope(old.place.namespace, old.place.bucket), old.time);
+      this.markLost(encodeWatchedScope(old.place.namespace, old.place.bucket), old.time);
     }
     if (this.#first < RECENT_CHANGES_MAX / 8) return;
     entries.splice(0, this.#first);

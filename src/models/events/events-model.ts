@@ -149,7 +149,7 @@ export class EventsModel implements DerivedState {
     this.catalog = new Catalog(options.topicDefaults, {
       onCreated: (topic) => this.#created(topic),
       onRemoved: (topic) => this.#topicRemoved(topic),
-      onRemoving: (tx, topic) => this.results.skipping(tx, topic),
+      onRemoving: (tx, topic) => this.results.recheckTopic(tx, topic),
       onPartitions: (tx, topic, partitions) => {
         this.lifecycle.connectFiring(topic);
         this.groups.addPartitions(tx, topic, partitions);
@@ -251,7 +251,7 @@ export class EventsModel implements DerivedState {
       clock,
       topicOf: (id) => this.catalog.byId(id),
       groupsOf: (topic) => this.groups.of(topic).values(),
-      placesOf: (topic, id) => this.changes.placesOf(topic, id),
+      placesOf: (topic, id) => this.changes.locationsOf(topic, id),
       open: this.dispatcher.open,
       warn: (message) => listener.warn(message),
     });
@@ -323,7 +323,7 @@ export class EventsModel implements DerivedState {
     this.#load(this.#shard.tip);
     this.#shard.run((tx) => {
       this.consumers.forgetUnused(tx);
-      for (const topic of this.catalog.topics()) this.groups.bringBack(tx, topic);
+      for (const topic of this.catalog.topics()) this.groups.clampPositions(tx, topic);
     });
     this.dispatcher.open.key = this.#ensureKey();
     for (const group of this.allGroups()) this.lifecycle.startGroup(group);
@@ -342,7 +342,7 @@ export class EventsModel implements DerivedState {
     this.dedup.rolledBack(view);
     this.results.waiters.wakeAll();
     for (const group of this.allGroups()) {
-      this.dispatcher.limit(group);
+      this.dispatcher.applyLimits(group);
       this.dispatcher.requestPump(group);
     }
   }
@@ -380,7 +380,7 @@ export class EventsModel implements DerivedState {
   }
 
   /** Publishes the events, replacing any unfinished events that have the same ids. */
-  publishInPlace(tx: Transaction, events: ReplacementRequest): ReplacementResult {
+  publishReplacing(tx: Transaction, events: ReplacementRequest): ReplacementResult {
     return publishReplacing(tx, this.#replacement, events);
   }
 
@@ -421,7 +421,7 @@ export class EventsModel implements DerivedState {
     for (const topic of before) this.#topicRemoved(topic);
     this.consumers.reload(this.allGroups());
     this.schedules.load(view);
-    this.results.batches.keeper.load(view);
+    this.results.batches.maintenance.load(view);
   }
 
   /** Returns the secret key that signs delivery ids, creating it at the first startup. */
@@ -488,6 +488,6 @@ export class EventsModel implements DerivedState {
     const { watchers } = this.history;
     if (!watchers.has(partition.topic)) return;
     const fired = { kind: "fired", time: this.#clock.now() } as const;
-    for (const span of spans) watchers.tellSpan(partition, span, fired);
+    for (const span of spans) watchers.notifySpan(partition, span, fired);
   }
 }

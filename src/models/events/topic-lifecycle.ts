@@ -140,7 +140,7 @@ export class TopicLifecycle {
     const { shard, dispatcher, leases } = this.#parts;
     const { tip } = shard;
     leases.load(tip, group);
-    dispatcher.limit(group);
+    dispatcher.applyLimits(group);
     const prefix = ratesPrefix(group.topic.id, group.id);
     const stale = group.limiter?.restore(tip, prefix) ?? [];
     if (stale.length > 0) shard.run((tx) => stale.forEach((row) => tx.delete(row)));

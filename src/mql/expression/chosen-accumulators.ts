@@ -48,7 +48,7 @@ export function compileTopOrBottom(
   const readsAll = expression.fields === undefined || tops.includes("$meta");
   // The check runs in a frame, so that large keys are not compared again after each later pause.
   const takes = withResumeFrame((document: MqlDocument, chosen?: TopNByKey<SortKey>) => {
-    return chosen?.takes(order.keyOf(document));
+    return chosen?.wouldKeep(order.keyOf(document));
   });
   return {
     input: {

@@ -36,13 +36,13 @@ export class TopNByKey<Key> {
   }
 
   /** Returns whether a value with this key would be kept. */
-  takes(key: Key): boolean {
+  wouldKeep(key: Key): boolean {
     const keys = this.#keys;
     return keys.length < this.#count || this.#compare(key, keys.at(-1) as Key) < 0;
   }
 
   add(key: Key, valueOf: () => BsonValue): void {
-    if (this.takes(key)) this.#insert(this.#insertPosition(key), key, valueOf());
+    if (this.wouldKeep(key)) this.#insert(this.#insertPosition(key), key, valueOf());
   }
 
   /**

@@ -13,7 +13,7 @@ import type { Steps } from "../steps.ts";
 
 export interface InterpolationSeries {
   readonly count: number;
-  placeAt(index: number): BsonNumber;
+  positionAt(index: number): BsonNumber;
   valueAt(index: number): BsonNumber | null;
 }
 
@@ -35,7 +35,7 @@ export function* interpolateNulls(series: InterpolationSeries): Steps<BsonNumber
 }
 
 function* between(
-  { placeAt, valueAt }: InterpolationSeries,
+  { positionAt: placeAt, valueAt }: InterpolationSeries,
   left: number,
   right: number,
 ): Iterable<BsonNumber> {

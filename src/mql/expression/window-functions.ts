@@ -200,7 +200,11 @@ function compileLinearFill(
         if (shouldPause()) yield undefined;
       }
       const placeAt = (index: number) => positionOf(sortValues[index]);
-      yield* interpolateNulls({ count, placeAt, valueAt: (index) => numberOrNull(inputAt(index)) });
+      yield* interpolateNulls({
+        count,
+        positionAt: placeAt,
+        valueAt: (index) => numberOrNull(inputAt(index)),
+      });
     },
   };
 }

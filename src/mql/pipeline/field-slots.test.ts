@@ -15,7 +15,7 @@ test("FieldSlots returns the fields of the most recent document", () => {
   ] as const;
   for (const [document, expected] of cases) {
     for (const form of [encodeDocument(document), document]) {
-      slots.look(form);
+      slots.load(form);
       assert.deepEqual(
         [0, 1, 2].map((slot) => slots.value(slot)),
         expected,

@@ -10,7 +10,7 @@ const MISSING = 0;
 
 /**
  * One instance is reused for all documents. It returns the fields of the document last passed to
- * look().
+ * load().
  */
 export class FieldSlots {
   readonly #names: readonly string[];
@@ -31,7 +31,7 @@ export class FieldSlots {
     this.#ends = names.map(() => 0);
   }
 
-  look(document: MqlDocument): void {
+  load(document: MqlDocument): void {
     if (isDecoded(document)) this.#document = document;
     else {
       this.#document = undefined;

@@ -77,7 +77,7 @@ export function* joinBatch(
   for (const found of find(sought.filter)) {
     if (found === undefined || shouldPauseAfter(found)) yield undefined;
     if (found === undefined) continue;
-    const places = sought.placesByBytes(found) ?? (yield* sought.placesOf(found));
+    const places = sought.matchingIndexesFromBytes(found) ?? (yield* sought.matchingIndexes(found));
     for (const at of places) results[at]?.push(found);
     held += places.length * estimateDocumentMemory(found);
     if (held > bytesMax) return undefined;
@@ -105,7 +105,8 @@ function* joinInParts(
     for (const found of find(joinFilter(rule.foreign.join("."), own))) {
       if (found === undefined || shouldPauseAfter(found)) yield undefined;
       // Several queries may return the same document. Only the first of them keeps it.
-      if (found === undefined || Math.min(...(yield* sought.placesOf(found))) !== at) continue;
+      if (found === undefined || Math.min(...(yield* sought.matchingIndexes(found))) !== at)
+        continue;
       results.push(found);
       if ((held += estimateDocumentMemory(found)) > bytesMax) return undefined;
       part?.set(held);
@@ -197,7 +198,7 @@ class JoinValueIndex {
   /**
    * Returns the indexes of the local documents that a foreign document matches, without duplicates.
    */
-  *placesOf(found: MqlDocument): Pausable<readonly number[]> {
+  *matchingIndexes(found: MqlDocument): Pausable<readonly number[]> {
     const { foreign, context } = this.#rule;
     const { collation } = context;
     const equal = new Set<number>();
@@ -220,10 +221,10 @@ class JoinValueIndex {
   }
 
   /**
-   * The fast path of placesOf() for a small value in a top-level field. Returns undefined if it
-   * does not apply.
+   * The fast path of matchingIndexes() for a small value in a top-level field. Returns undefined if
+   * it does not apply.
    */
-  placesByBytes(found: MqlDocument): readonly number[] | undefined {
+  matchingIndexesFromBytes(found: MqlDocument): readonly number[] | undefined {
     if (this.#name === undefined || this.#tests.length > 0 || isDecoded(found)) return undefined;
     const raw = findElement(found, 0, this.#name);
     if (raw === undefined) return this.#withNulls(found, noIndexes);

@@ -22,7 +22,7 @@ test("GroupFields accumulates plain fields, constants and expressions", () => {
   for (const text of [`{"a":1,"k":1}`, `{"b":"x","a":2.5}`]) {
     const document = parseExtendedDocument(text);
     for (const form of [document, encodeDocument(document)]) {
-      slots.look(form);
+      slots.load(form);
       const into: (BsonValue | undefined)[] = [];
       fields.readInputs(form, { slots, values, into });
       held += fields.add(values, into);

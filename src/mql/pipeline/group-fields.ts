@@ -44,8 +44,8 @@ export interface AccumulatorInputs {
 export class GroupFields {
   /** The top-level fields that the accumulators read, or undefined if they may read any field. */
   readonly reads: ReadonlySet<string> | undefined;
-  /** Whether any accumulator grows with its input and can be emptied by takeOut(). */
-  readonly canTakeOut: boolean;
+  /** Whether any accumulator grows with its input and can be emptied by drain(). */
+  readonly canDrain: boolean;
   /** The fixed memory overhead of one group's accumulators, in addition to their `heldBytes`. */
   readonly emptyBytes: number;
   readonly #fields: readonly GroupField[];
@@ -59,7 +59,7 @@ export class GroupFields {
     this.#fields = [...spec].map(([name, value]) => this.#compile(name, value, context));
     this.reads = unionOfFields(this.#fields.map(({ rule }) => rule.input.fields));
     this.emptyBytes = this.#fields.reduce((sum, { operator }) => sum + emptyBytesOf(operator), 0);
-    this.canTakeOut = this.#fields.some(({ operator }) => collecting.has(operator));
+    this.canDrain = this.#fields.some(({ operator }) => collecting.has(operator));
   }
 
   #compile(name: string, value: BsonValue, context: StageContext): GroupField {
@@ -163,7 +163,7 @@ export class GroupFields {
    * Empties the accumulators that grow. Returns the index of each, with the inputs that would
    * restore its state.
    */
-  takeOut(values: GroupAccumulators, key: BsonValue): readonly (readonly [number, BsonArray])[] {
+  drain(values: GroupAccumulators, key: BsonValue): readonly (readonly [number, BsonArray])[] {
     const taken: (readonly [number, BsonArray])[] = [];
     for (const [at, { operator, rule }] of this.#fields.entries()) {
       const accumulator = values[at] as ValueAccumulator;

@@ -112,7 +112,7 @@ class Groups {
   /** Finds the group and the inputs of a document. It changes no group, so it can be repeated. */
   readonly read = (document: MqlDocument): void => {
     const inputs = this.#inputs;
-    inputs.slots.look(document);
+    inputs.slots.load(document);
     this.#group = this.#find(document);
     inputs.values = this.#group?.values;
     this.#plan.fields.readInputs(document, inputs);
@@ -177,7 +177,7 @@ class Groups {
 
   *#spill(): Pausable<void> {
     this.#sort ??= new ExternalSort("$group", byteKeyOrder, this.#plan.context.memory);
-    if (this.#plan.fields.canTakeOut) {
+    if (this.#plan.fields.canDrain) {
       for (const group of this.#groups.values()) yield* this.#drain(group, this.#sort);
     }
     this.#keptBytes = this.#held.bytes;
@@ -185,7 +185,7 @@ class Groups {
 
   *#drain(group: Group, sort: ExternalSort<string>): Pausable<void> {
     const before = bytesIn(group.values);
-    for (const [field, values] of this.#plan.fields.takeOut(group.values, group.id)) {
+    for (const [field, values] of this.#plan.fields.drain(group.values, group.id)) {
       group.isSplit = true;
       for (let at = 0; at < values.length; at += RECORD_VALUES) {
         const part = values.slice(at, at + RECORD_VALUES);

@@ -154,8 +154,8 @@ class TreeWalk implements FieldLocation {
       this.#path.pop();
     }
     // Change streams show an array with several changed elements as a whole.
-    if (changed > 1) parent.tellWhole(place);
-    else if (matched > 1 && first !== undefined) array.tellWhole(first);
+    if (changed > 1) parent.markReportedWhole(place);
+    else if (matched > 1 && first !== undefined) array.markReportedWhole(first);
   }
 
   /** Returns the update for an element, merged from all array filters that match it. */
@@ -210,7 +210,7 @@ class TreeWalk implements FieldLocation {
         checkNesting(value, this.#path.length + 1);
         array.append(value);
       }
-      if (change.isToldWhole) parent.tellWhole(entry);
+      if (change.isToldWhole) parent.markReportedWhole(entry);
     } else {
       this.#checkNewValue(change);
       parent.replace(entry, change);

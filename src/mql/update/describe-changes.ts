@@ -18,9 +18,9 @@ export function describeChanges(document: PatchedDocument): UpdateDescription {
     for (const { name, part, start, isToldWhole } of [...changed.patches, ...changed.added]) {
       const path = new DescribedPath(parent, name, changed.isArray);
       const isOpened = part instanceof PatchedDocument && start > 0 && !isToldWhole;
-      if (part === undefined) removedFields.push(path.tell(ambiguousPaths));
+      if (part === undefined) removedFields.push(path.report(ambiguousPaths));
       else if (isOpened) inner.push([part, path]);
-      else updatedFields.set(path.tell(ambiguousPaths), valueOf(part));
+      else updatedFields.set(path.report(ambiguousPaths), valueOf(part));
     }
     for (const [part, path] of inner) describe(part, path);
   };

@@ -46,12 +46,12 @@ export function describeDifference(before: Buffer, after: Buffer): UpdateDescrip
     const { newSize, isArray } = inner;
     const pathOf = (name: string): DescribedPath => new DescribedPath(path, name, isArray);
     if (newSize !== undefined && path !== undefined) {
-      truncatedArrays.push({ field: path.tell(ambiguousPaths), newSize });
+      truncatedArrays.push({ field: path.report(ambiguousPaths), newSize });
     }
     for (const [name, value] of [...inner.updated, ...inner.inserted]) {
-      updatedFields.set(pathOf(name).tell(ambiguousPaths), readValue(value));
+      updatedFields.set(pathOf(name).report(ambiguousPaths), readValue(value));
     }
-    for (const name of inner.removed) removedFields.push(pathOf(name).tell(ambiguousPaths));
+    for (const name of inner.removed) removedFields.push(pathOf(name).report(ambiguousPaths));
     for (const [name, child] of inner.children) tell(child, pathOf(name));
   };
   tell(difference);
@@ -117,7 +117,7 @@ function compareDocuments(before: RawValue, after: RawValue, difference: Differe
   }
   for (; hasOld; hasOld = old.next()) difference.removed.add(old.name);
   for (; hasCurrent; hasCurrent = current.next()) {
-    difference.put(difference.inserted, current.name, current.keep());
+    difference.put(difference.inserted, current.name, current.toRawValue());
     difference.removed.delete(current.name);
   }
   return difference.size < after.end - after.at;
@@ -135,7 +135,7 @@ function compareArrays(before: RawValue, after: RawValue, difference: Difference
   for (; current.next(); index++) {
     const name = String(index);
     if (hasOld) compareFields(name, { before: old, after: current }, difference);
-    else difference.put(difference.updated, name, current.keep());
+    else difference.put(difference.updated, name, current.toRawValue());
     hasOld = hasOld && old.next();
   }
   if (hasOld) difference.newSize = index;
@@ -157,5 +157,5 @@ function compareFields(
       return;
     }
   }
-  difference.put(difference.updated, name, after.keep());
+  difference.put(difference.updated, name, after.toRawValue());
 }

@@ -29,7 +29,7 @@ export class DescribedPath {
   /**
    * Returns the dotted path. If it is ambiguous, its components are also recorded in `ambiguous`.
    */
-  tell(ambiguous: Map<string, PathParts>): string {
+  report(ambiguous: Map<string, PathParts>): string {
     if (this.#isAmbiguous) ambiguous.set(this.text, this.#parts());
     return this.text;
   }

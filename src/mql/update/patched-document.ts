@@ -117,7 +117,7 @@ export class PatchedDocument {
     const start = elements.nameAt - 1;
     const patched = this.#patches?.get(start);
     if (patched !== undefined) return patched.part === undefined ? undefined : patched;
-    return { name, start, end: elements.end, part: elements.keep(), isToldWhole: false };
+    return { name, start, end: elements.end, part: elements.toRawValue(), isToldWhole: false };
   }
 
   #search(name: FieldName, key: string): ElementCursor | undefined {
@@ -157,7 +157,7 @@ export class PatchedDocument {
         name: this.isArray ? String(index) : elements.name,
         start: elements.nameAt - 1,
         end: elements.end,
-        part: elements.keep(),
+        part: elements.toRawValue(),
         isToldWhole: false,
       };
     }
@@ -178,7 +178,7 @@ export class PatchedDocument {
     return opened;
   }
 
-  tellWhole(entry: PatchEntry): void {
+  markReportedWhole(entry: PatchEntry): void {
     this.#patch(entry).isToldWhole = true;
   }
 

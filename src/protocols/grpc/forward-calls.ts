@@ -88,7 +88,8 @@ export class ForwardedCalls {
     const { leader } = this.#options;
     const isOfNode = localServicePattern.test(headers[":path"] ?? "");
     if (isOfNode) leader.refresh();
-    const isHere = isOfNode || (headers[staleHeader] === "true" && (await leader.showAll()));
+    const isHere =
+      isOfNode || (headers[staleHeader] === "true" && (await leader.refreshAllShards()));
     for (let attempt = 1; ; attempt++) {
       try {
         const session = await upstream.session(isHere);

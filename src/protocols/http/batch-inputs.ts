@@ -17,7 +17,7 @@ export interface BatchOptions {
 
 export class BatchInputs {
   /** The valid events, to be passed to the engine. */
-  readonly right: EventInput[] = [];
+  readonly valid: EventInput[] = [];
   readonly #options: BatchOptions;
   /** Positions of the valid events in the request. */
   readonly #positions: number[] = [];
@@ -29,10 +29,10 @@ export class BatchInputs {
 
   add(event: unknown): void {
     const { topic, now, check } = this.#options;
-    const index = this.right.length + this.#errors.length;
+    const index = this.valid.length + this.#errors.length;
     const field = `body.events.${index}`;
     try {
-      this.right.push(eventInput(check(event, field), { topic, now, field }));
+      this.valid.push(eventInput(check(event, field), { topic, now, field }));
       this.#positions.push(index);
     } catch (thrown) {
       const { kind, code, message } = toCronosError(thrown);

@@ -139,5 +139,8 @@ test("validateRequest() rejects invalid input and names the field, the value and
 test("a query parameter may contain a time offset with an unescaped plus sign", async () => {
   const url = "/api/v1/topics/t/pending?from=2030-01-31T12:00:00+01:00";
   assert.equal((await server.inject(url)).statusCode, 200);
-  assert.deepEqual(fake.asked["listPending"], { topic: "t", from: Date.UTC(2030, 0, 31, 11) });
+  assert.deepEqual(fake.lastOptions["listPending"], {
+    topic: "t",
+    from: Date.UTC(2030, 0, 31, 11),
+  });
 });

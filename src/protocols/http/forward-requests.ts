@@ -51,7 +51,7 @@ export function forwardRequestsToLeader(
       return answer();
     }
     if (!isStaleRead(url, request)) return pass();
-    return void leader.showAll().then((isShown) => (isShown ? answer() : pass()));
+    return void leader.refreshAllShards().then((isShown) => (isShown ? answer() : pass()));
   });
 }
 

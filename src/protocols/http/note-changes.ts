@@ -124,7 +124,7 @@ export function auditedHandler(route: Route): Handle {
     const events = namespace && auditedEvents(backend.events, { changes, actor, namespace });
     const answer = await route.handle(asked, { ...backend, events: events || backend.events });
     const entry = entries[name]?.(asked.params as Names, asked.body, answer.body as object);
-    if (entry) await changes.note(actor, { ...entry, namespace });
+    if (entry) await changes.record(actor, { ...entry, namespace });
     return answer;
   };
 }

@@ -52,7 +52,7 @@ export function scopedBackend(
   };
   const asker = () => {
     const credentials = seriesCredentials(new Map(), sender.header);
-    return seriesAccess.askerOf(seriesAccess.authenticate(credentials, sender.client));
+    return seriesAccess.queryCallerOf(seriesAccess.authenticate(credentials, sender.client));
   };
   return { ...backend, asker, seriesKeys: guardedSeriesKeys(seriesKeys, seriesAccess, sender) };
 }

@@ -58,7 +58,7 @@ export interface HttpBackend {
   /** The access control for time series. If omitted, every client may manage API keys. */
   readonly seriesAccess?: Pick<
     SeriesAccess,
-    "authenticate" | "verify" | "sees" | "principalOf" | "isProtected" | "askerOf"
+    "authenticate" | "verify" | "sees" | "principalOf" | "isProtected" | "queryCallerOf"
   >;
   /** The registry of running time-series queries, if the server has time series. */
   readonly queries?: Pick<QueryRegistry, "list" | "visibleTo" | "age"> | undefined;

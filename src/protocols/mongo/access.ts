@@ -77,7 +77,7 @@ export function checkAccess(
   if (account.access.isUnrestricted) return;
   const denial = firstDenial(account, calls.flatMap(needsOf));
   if (denial === undefined) return;
-  client.refused(denial);
+  client.logDenial(denial);
   const text = `not authorized on ${args.database} to execute command ${name}`;
   const details = { reason: denial.reason };
   throw mqlError("Unauthorized", text, { kind: "PERMISSION_DENIED", details });

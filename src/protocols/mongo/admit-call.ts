@@ -17,7 +17,7 @@ export function admitCall(
   limits: Limits,
 ): void {
   if (isUnlimited(command)) return;
-  const { account, isGuest } = call.client;
+  const { account, isProxied: isGuest } = call.client;
   const slot = isGuest ? undefined : call.client.slot;
   // bulkWrite is sent to "admin", and names its databases.
   const named = new Set(operations.map(({ namespace }) => namespace));

@@ -12,7 +12,7 @@ export interface ClientState {
 }
 
 export function saveClientState({
-  hasProved,
+  isAuthenticated: hasProved,
   userName,
   metadata,
   connection,
@@ -33,6 +33,6 @@ export function restoreClientState(client: MongoClient, { user, metadata }: Clie
   else {
     client.account = account;
     client.isLoggedIn = true;
-    client.hasProved = true;
+    client.isAuthenticated = true;
   }
 }

@@ -75,7 +75,7 @@ export class MongoClient implements Client {
   /**
    * Whether this is a proxied session, whose client is connected to another process. See relay.ts.
    */
-  isGuest = false;
+  isProxied = false;
   /** Whether the last command waited for new documents. */
   hasWaited = false;
   /** The topology version in the reply to an awaited hello, until that reply is sent. */
@@ -86,7 +86,7 @@ export class MongoClient implements Client {
    * Whether the client has authenticated. If not, it acts as the default user, provided that user
    * needs no password.
    */
-  hasProved = false;
+  isAuthenticated = false;
   readonly #connectedAt: number;
   #abandoning: Timer | undefined;
 
@@ -159,14 +159,14 @@ export class MongoClient implements Client {
 
   userChanged({ account, isDeleted }: UserChange): void {
     if (account !== this.account || !this.isLoggedIn) return;
-    const mayStay = this.hasProved ? account.access.state.isOn : isPasswordless(account);
+    const mayStay = this.isAuthenticated ? account.access.state.isOn : isPasswordless(account);
     if (isDeleted || !mayStay) this.connection.closeSoon();
   }
 
   limitsChanged(): void {
     const { account, session, slot } = this;
     // The monitoring connections of drivers do not count towards connection limits.
-    const isWatching = !this.hasProved && isMonitoring(this.lastCommand);
+    const isWatching = !this.isAuthenticated && isMonitoring(this.lastCommand);
     if (!this.isLoggedIn || isWatching) return;
     this.server.engine.limits?.assignSlot(slot, { account, namespaces: [session.namespaceName] });
   }
@@ -190,18 +190,18 @@ export class MongoClient implements Client {
   }
 
   /** Switches to an account after successful authentication. Throws LIMIT_EXCEEDED. */
-  become(account: Account): void {
+  logInAs(account: Account): void {
     const { limits } = this.server.engine;
     if (limits?.isOn === true) limits.admit({ account, amounts: {}, slot: this.slot });
     this.account = account;
     this.isLoggedIn = true;
-    this.hasProved = true;
+    this.isAuthenticated = true;
   }
 
   logout(): void {
     this.slot.leave();
     this.login = undefined;
-    this.hasProved = false;
+    this.isAuthenticated = false;
     this.account = this.server.engine.users.default;
     this.isLoggedIn = isPasswordless(this.account);
   }
@@ -215,14 +215,14 @@ export class MongoClient implements Client {
     return { ms, cancelled };
   }
 
-  refused({ reason, object }: Denial): void {
-    this.server.engine.users.refused(this.userName, { reason, object }, this.remoteAddress);
+  logDenial({ reason, object }: Denial): void {
+    this.server.engine.users.logDenial(this.userName, { reason, object }, this.remoteAddress);
   }
 
   /** Releases the client's resources after its connection has closed. */
   reset(): void {
     this.cancelWait?.("gone");
-    if (!this.isGuest) this.server.relayLink?.closed(this.id);
+    if (!this.isProxied) this.server.relayLink?.closed(this.id);
     this.#abandoning?.cancel();
     this.slot.leave();
     this.login = undefined;

@@ -49,12 +49,12 @@ export class ClusterTime {
    * Returns the time of an operation that starts now. A change stream that starts at this time
    * includes the changes of a write, and all changes that a read does not see.
    */
-  of(operation: "read" | "write"): number {
+  startTimeOf(operation: "read" | "write"): number {
     return this.#changes?.startTimeOf(operation) ?? this.now;
   }
 
   /** Returns $clusterTime and operationTime as encoded BSON elements. */
-  fields(at = this.of("read")): Buffer {
+  fields(at = this.startTimeOf("read")): Buffer {
     if (at === this.#at) return this.#fields;
     this.#at = at;
     this.#newest = Math.max(this.#newest, at);

@@ -137,7 +137,7 @@ export class MongoConnection implements ClientConnection {
   /** Reserves memory for a large message, and pauses the socket until the memory is available. */
   #reserveMemory(bytes: number): void {
     let hasRoom = false;
-    this.#releaseMemory = this.#server.inputRoom.take(bytes, () => {
+    this.#releaseMemory = this.#server.inputBudget.reserve(bytes, () => {
       hasRoom = true;
       this.#waitsForMemory = false;
       if (this.#socket.isPaused() && this.#canProcess) this.#socket.resume();
@@ -190,7 +190,7 @@ export class MongoConnection implements ClientConnection {
    */
   leaveSoon(): void {
     if (this.#isClosing || this.#isProxied) return;
-    if (this.#served.beginLeaving()) return this.closeSoon();
+    if (this.#served.beginHandover()) return this.closeSoon();
     this.client.isRefused = true;
     this.client.cancelWait?.("timeout");
     if (!this.#isWorking) this.#settle();
@@ -412,7 +412,7 @@ export class MongoConnection implements ClientConnection {
     if (!this.#isClosing || this.#isBusy || !this.#output.empty) return;
     if (this.#linger !== undefined) return;
     this.#linger = this.#server.clock.after(LINGER_MS, () => this.destroy());
-    if (this.#served.isLeaving && this.client.login === undefined) {
+    if (this.#served.isHandingOver && this.client.login === undefined) {
       const hello = this.#repeated === undefined ? [] : [this.#repeatable];
       const unread = Buffer.concat([...hello, this.#reader.takeRest()]);
       this.#served.suspend({ state: saveClientState(this.client), unread });

@@ -74,7 +74,7 @@ export function dispatch(
       throw resumable(error, args);
     }
     const asked = { client, args, commands };
-    const relayed = relayOf(client.server)?.pass(asked, command, message);
+    const relayed = relayOf(client.server)?.forwardIfRemote(asked, command, message);
     if (relayed !== undefined) {
       return relayed.then(
         (document) => ({ document, settled: undefined, instead: failed }),
@@ -148,7 +148,7 @@ function commandFor(
   checkStableApi(args, command.name);
   client.lastCommand = command.name;
   client.commands++;
-  if (!client.isGuest) client.server.traffic.countCommand(command.name);
+  if (!client.isProxied) client.server.traffic.countCommand(command.name);
   return command;
 }
 
@@ -159,7 +159,7 @@ function begin(asked: UnboundCall, command: MongoCommand): MaybePromise<CommandO
   const { client, args } = asked;
   const { failPoints } = client.server;
   if (failPoints === undefined) return start(asked, command);
-  if (failPoints.isTimeOver && args.has("maxTimeMS")) {
+  if (failPoints.forcesTimeouts && args.has("maxTimeMS")) {
     throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
   }
   const isRetryable = command.isRetryable === true && errorContextOf(args).isRetryable === true;
@@ -333,7 +333,7 @@ function perform(call: CommandCall, command: MongoCommand): MaybePromise<Command
   const run = (): MaybePromise<CommandReply> => {
     // getMore takes its operation time at the end, so that the time is not earlier than the changes
     // it waited for.
-    if (command.name !== "getMore") begunAt = server.time.of(isWrite ? "write" : "read");
+    if (command.name !== "getMore") begunAt = server.time.startTimeOf(isWrite ? "write" : "read");
     call.client.callContext = context;
     return command.run(call);
   };

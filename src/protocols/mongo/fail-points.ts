@@ -106,7 +106,7 @@ export class FailPoints {
   }
 
   /** Whether commands that have maxTimeMS must time out. */
-  get isTimeOver(): boolean {
+  get forcesTimeouts(): boolean {
     return this.#points.has(timePoint);
   }
 

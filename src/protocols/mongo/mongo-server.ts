@@ -99,7 +99,7 @@ export class MongoServer {
   readonly failPoints: FailPoints | undefined;
   /** The node's replica set state, or undefined on a standalone server. */
   readonly topology: Topology | undefined;
-  readonly inputRoom = new InputMemoryBudget();
+  readonly inputBudget = new InputMemoryBudget();
   readonly traffic = new TrafficCounters();
   readonly startedAt: number;
   /** Whether the listener is closing, in which case waiting commands reply immediately. */

@@ -65,11 +65,11 @@ export class RelayLink {
    */
   async finish(process: number): Promise<void> {
     const running = [...this.#running].filter(([, [to]]) => to === process);
-    for (const [, [, client]] of running) this.service.tell(process, "cancel", client);
+    for (const [, [, client]] of running) this.service.notify(process, "cancel", client);
     await Promise.allSettled(running.map(([answer]) => answer));
   }
 
   closed(client: number): void {
-    for (const other of this.others) this.service.tell(other, "close", client);
+    for (const other of this.others) this.service.notify(other, "close", client);
   }
 }

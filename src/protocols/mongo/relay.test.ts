@@ -40,7 +40,7 @@ test("a change stream is resumable when its process is killed during a getMore",
   const db = await BucketShards.divided(t, 0);
   const opened = await db.run({ aggregate: "b", pipeline: [{ $changeStream: {} }], cursor: {} }, 1);
   const more = db.send({ getMore: cursorIdOf(opened), collection: "b", maxTimeMS: 60_000 }, 1);
-  assert.ok(await db.all.waits(more));
+  assert.ok(await db.all.isPending(more));
   db.all.kill(0);
   assert.deepEqual((await db.all.until(more))["errorLabels"], ["ResumableChangeStreamError"]);
 });

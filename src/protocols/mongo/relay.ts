@@ -79,12 +79,12 @@ export class Relay {
     });
   }
 
-  pass(
+  forwardIfRemote(
     asked: ClientCommand,
     command: MongoCommand,
     message: RequestMessage,
   ): Promise<Buffer> | undefined {
-    if (asked.client.isGuest || command.operations === "login") return undefined;
+    if (asked.client.isProxied || command.operations === "login") return undefined;
     const process = this.#processOf(asked, command);
     if (process === this.#link.links.own) return undefined;
     if (!isUnlimited(command) && command.name !== "getMore") admitConnection(asked);
@@ -97,7 +97,7 @@ export class Relay {
     const named = namedProcess(name, args);
     // If the cursor's process has exited, run the command locally, which reports that the cursor
     // was not found.
-    if (named !== undefined) return links.to(named) === undefined ? links.own : named;
+    if (named !== undefined) return links.linkToken(named) === undefined ? links.own : named;
     if (!onDocuments.has(name) || needsMeta(args)) return META_SHARD;
     const bucket = args.value(args.name);
     const context = this.#contextIn(args.database);
@@ -124,7 +124,7 @@ export class Relay {
     if (context.isAbandoned) throw connectionClosedError();
     const ends = { remoteAddress, localAddress, reachedAt };
     client.hasWaited = args.name === "getMore";
-    if (client.hasWaited) client.cancelWait = () => service.tell(process, "cancel", id);
+    if (client.hasWaited) client.cancelWait = () => service.notify(process, "cancel", id);
     const answer = this.#link.run(process, { client: id, user: account.name, ends, message });
     const { name, database } = args;
     const collection = collectionOf(args);
@@ -132,7 +132,7 @@ export class Relay {
     client.running = { name, database, collection, since, writes: !onlyReads.has(name) };
     client.callContext = context;
     return context.interruptions
-      .elsewhere(answer, () => service.tell(process, "interrupt", id))
+      .trackRemote(answer, () => service.notify(process, "interrupt", id))
       .finally(() => (client.cancelWait = undefined));
   }
 
@@ -142,7 +142,7 @@ export class Relay {
       return new MongoClient(server, { ...command.ends, ...unused });
     });
     const account = server.engine.users.find(command.user);
-    guest.isGuest = true;
+    guest.isProxied = true;
     guest.isLoggedIn = account !== undefined;
     if (account !== undefined) guest.account = account;
     return guest;

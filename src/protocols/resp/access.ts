@@ -66,7 +66,7 @@ export function denyAccess(client: RespClient, denial: Denial, context?: "lua"):
     object: denial.object,
     context: context ?? (queue === undefined && !session.isAtomic ? "toplevel" : "multi"),
     user: account.name,
-    client: clientLine(client, server.clients.isHeld),
+    client: clientLine(client, server.clients.hasExclusiveTransaction),
     at: server.clock.now(),
   });
   throw new ReplyError(`NOPERM ${denialMessage(denial)}`);

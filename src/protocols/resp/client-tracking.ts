@@ -63,7 +63,7 @@ export class ClientTracking implements KeyTracker, Tracking {
   }
 
   /** Records the keys that a completed command has read. */
-  ran(spec: CommandSpec, args: readonly Buffer[]): void {
+  afterCommand(spec: CommandSpec, args: readonly Buffer[]): void {
     const { session, queue } = this.#client;
     if (this.#aheadCount > 0) return;
     if (this.#countsReads) this.#remember(resolveSubcommand(spec, args), args);
@@ -100,7 +100,7 @@ export class ClientTracking implements KeyTracker, Tracking {
     const { redirect } = this.#options;
     const client = this.#client;
     const { clients, routing } = client.server;
-    if (redirect !== 0 && routing?.isElsewhere(redirect) === true) {
+    if (redirect !== 0 && routing?.isRemoteClient(redirect) === true) {
       return routing.invalidate(redirect, keys);
     }
     const target = redirect === 0 ? client : clients.get(redirect);
@@ -146,7 +146,7 @@ export function mayReceiveKeyNotification(
   { key, namespace }: NotifiedKey,
 ): boolean {
   if (access.isUnrestricted) return true;
-  return access.mayEnter(namespace) && access.mayUse({ key, reads: true, writes: false });
+  return access.mayUseNamespace(namespace) && access.mayUse({ key, reads: true, writes: false });
 }
 
 function isRespClient(client: Client): client is RespClient {

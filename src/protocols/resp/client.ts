@@ -99,7 +99,7 @@ export class ConnectedClient implements RespClient {
     this.localAddress = identity.localAddress;
     this.connectedAt = identity.connectedAt;
     this.lastCommandAt = server.clock.monotonic();
-    this.counts = server.clients.stats.of("ping");
+    this.counts = server.clients.stats.countsFor("ping");
     this.session.owner = `client ${this.id} of RESP at ${this.remoteAddress}`;
     this.account = server.engine.users.default;
     this.authenticated = isPasswordless(this.account);
@@ -121,7 +121,7 @@ export class ConnectedClient implements RespClient {
   }
 
   get isSubscribed(): boolean {
-    return !this.subscriptions.none;
+    return !this.subscriptions.isEmpty;
   }
 
   get transaction(): InteractiveTransaction | undefined {
@@ -178,7 +178,7 @@ export class ConnectedClient implements RespClient {
       // The last replies may still be in flight, but other clients must no longer see this client.
       this.server.clients.remove(this);
       this.subscriptions.clear();
-      this.connection.closeSoon();
+      this.connection.closeAfterReplies();
     } else {
       abortIfPermissionsLost(this.transaction, change);
     }
@@ -195,11 +195,11 @@ export class ConnectedClient implements RespClient {
     const { access } = this.account;
     return (["channel", "shard", "pattern"] as const).every((kind) => {
       const names = this.subscriptions.names(kind);
-      return names.every((name) => access.mayHear(name, kind === "pattern"));
+      return names.every((name) => access.mayUseChannel(name, kind === "pattern"));
     });
   }
 
-  become(account: Account): void {
+  switchUser(account: Account): void {
     // Some connection pools authenticate repeatedly, which must not change the namespace.
     if (account === this.account) return;
     const cameFromHome = this.account.access.state.home !== undefined;

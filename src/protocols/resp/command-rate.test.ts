@@ -4,8 +4,8 @@ import { CommandRate } from "./command-rate.ts";
 
 test("CommandRate reports the rate of the last interval, and 0 when idle", () => {
   const rate = new CommandRate();
-  rate.look(5000, 0);
-  for (let n = 1; n <= 300; n++) rate.look(5000 + n * 10, n);
+  rate.update(5000, 0);
+  for (let n = 1; n <= 300; n++) rate.update(5000 + n * 10, n);
   assert.equal(rate.perSecond(8100, 300), 100);
   assert.equal(rate.perSecond(9500, 300), 0);
   assert.equal(rate.perSecond(10_500, 20), 0);

@@ -15,7 +15,7 @@ export class CommandRate {
    * Updates the rate if an interval has passed. `now` is in monotonic milliseconds. `commands` is
    * the running total, which decreases when the statistics are reset.
    */
-  look(now: number, commands: number): void {
+  update(now: number, commands: number): void {
     const ms = now - this.#since;
     if (ms < SPAN_MS) return;
     this.#perSecond = Math.round((Math.max(0, commands - this.#before) * 1000) / ms);
@@ -24,7 +24,7 @@ export class CommandRate {
   }
 
   perSecond(now: number, commands: number): number {
-    this.look(now, commands);
+    this.update(now, commands);
     return this.#perSecond;
   }
 }

@@ -40,7 +40,7 @@ export class CommandSpans {
   }
 
   /** Records that the next command has started to wait, so that its span includes the wait. */
-  held(): void {
+  markWaiting(): void {
     this.#heldSince = spanTime();
   }
 

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CommandStats } from "./command-stats.ts";
 
-test("CommandStats.of(): a measured duration applies to all calls since the last measurement", () => {
+test("CommandStats.countsFor(): a measured duration applies to all calls since the last measurement", () => {
   const stats = new CommandStats();
-  const counts = stats.of("get");
-  for (let n = 0; n < 9; n++) counts.called();
+  const counts = stats.countsFor("get");
+  for (let n = 0; n < 9; n++) counts.recordCall();
   assert.equal(counts.hasTimes, false);
-  counts.took(0.003, true);
-  counts.called();
-  counts.took(5, true);
+  counts.recordDuration(0.003, true);
+  counts.recordCall();
+  counts.recordDuration(5, true);
   assert.equal(counts.calls, 10);
   assert.equal(Math.round(counts.totalUs), 9 * 3 + 5_000);
   assert.deepEqual(counts.histogram, [
@@ -22,24 +22,24 @@ test("CommandStats.of(): a measured duration applies to all calls since the last
 });
 
 test("CommandStats records durations of any length, unless histograms are disabled", () => {
-  const counts = new CommandStats().of("set");
+  const counts = new CommandStats().countsFor("set");
   for (const ms of [0, -1, 1e9]) {
-    counts.called();
-    counts.took(ms, true);
+    counts.recordCall();
+    counts.recordDuration(ms, true);
   }
   assert.deepEqual(
     counts.histogram.map(([, calls]) => calls),
     [2, 3],
   );
-  const silent = new CommandStats().of("set");
-  silent.called();
-  silent.took(1, false);
+  const silent = new CommandStats().countsFor("set");
+  silent.recordCall();
+  silent.recordDuration(1, false);
   assert.deepEqual([silent.hasTimes, silent.totalUs, silent.percentile(50)], [false, 1_000, 0]);
 });
 
 test("CommandStats.error() counts errors by prefix, and limits the number of prefixes", () => {
   const stats = new CommandStats();
-  stats.of("get").rejected++;
+  stats.countsFor("get").rejected++;
   for (const text of ["ERR a", "ERR b", "WRONGTYPE c"]) stats.error(text);
   assert.deepEqual(
     [...stats.errors],

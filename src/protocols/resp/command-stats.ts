@@ -39,14 +39,14 @@ export class CommandCounts {
     this.name = name;
   }
 
-  /** Counts a call. If the call is timed, took() records its duration afterwards. */
-  called(): void {
+  /** Counts a call. If the call is timed, recordDuration() records its duration afterwards. */
+  recordCall(): void {
     this.calls++;
     this.#untimed++;
   }
 
   /** Records the duration of the last call, and assumes it for the untimed calls before. */
-  took(ms: number, keepsHistogram: boolean): void {
+  recordDuration(ms: number, keepsHistogram: boolean): void {
     const us = ms * 1_000;
     const times = Math.max(1, this.#untimed);
     this.#untimed = 0;
@@ -105,7 +105,7 @@ export class CommandStats {
   readonly #errors = new Map<string, number>();
 
   /** Returns the counters of a command. Callers may cache the object, even across reset(). */
-  of(name: string): CommandCounts {
+  countsFor(name: string): CommandCounts {
     let counts = this.#commands.get(name);
     if (counts === undefined) this.#commands.set(name, (counts = new CommandCounts(name)));
     return counts;

@@ -169,7 +169,7 @@ export interface CommandRouter {
    */
   run(command: CountedCommand, reply: ReplyWriter): void | Promise<void>;
   /** Runs a script that turned out to need other shards. Resolves with its reply. */
-  spreadScript(call: ScriptCall, whole?: SingleShardScript): Promise<Buffer>;
+  runCrossShardScript(call: ScriptCall, whole?: SingleShardScript): Promise<Buffer>;
   readonly waits: Shards["waits"];
   /** The shards of the database. A router that only serves stale reads omits this. */
   readonly shards?: Shards;
@@ -199,15 +199,15 @@ export interface RespRouting {
   /** Returns the address of a shard for Redis Cluster clients. */
   portOf(shard: number): ShardPort | undefined;
   /** Whether the client id belongs to another process. */
-  isElsewhere(id: number): boolean;
+  isRemoteClient(id: number): boolean;
   /** Sends a cache invalidation to a client of another process. */
   invalidate(id: number, keys: readonly Key[] | undefined): void;
 }
 
 /** Serves the stale reads of READONLY clients from this node's replicas, in a sharded cluster. */
 export interface RespStaleReads {
-  takes(client: RespClient, command: Omit<SentCommand, "name">): boolean;
-  /** Runs a command as a stale read if takes() accepts it, and normally otherwise. */
+  accepts(client: RespClient, command: Omit<SentCommand, "name">): boolean;
+  /** Runs a command as a stale read if accepts() accepts it, and normally otherwise. */
   run: (client: RespClient, ...rest: Parameters<CommandRouter["run"]>) => void | Promise<void>;
 }
 
@@ -257,7 +257,7 @@ export interface RespEngine extends ItemLimit {
   readonly documents: Documents;
   /** The service that opens streaming queries on time series. */
   readonly seriesWork?: { readonly streams: Pick<SeriesStreams, "open"> };
-  readonly seriesAccess?: Pick<SeriesAccess, "authorizeQuery" | "callerOver" | "onChange">;
+  readonly seriesAccess?: Pick<SeriesAccess, "authorizeQuery" | "connectionPrincipal" | "onChange">;
 }
 
 /** The state that all connections of a listener share. */
@@ -315,7 +315,7 @@ export interface CommandQueue {
   /** Whether any queued command writes or publishes. */
   readonly mayWrite: boolean;
   /** Records that a command was rejected before queueing, for example for wrong arity. */
-  refused(): void;
+  markFailed(): void;
 }
 
 /**
@@ -343,7 +343,7 @@ export interface Tracking {
   /** Whether the REDIRECT target has disconnected. */
   readonly isBroken: boolean;
   /** Records the keys that a completed command has read. */
-  ran(spec: CommandSpec, args: readonly Buffer[]): void;
+  afterCommand(spec: CommandSpec, args: readonly Buffer[]): void;
   /**
    * Records the keys of routed commands before they run, because another shard may change the keys
    * before the reply arrives. Returns a function to call when the commands have completed.
@@ -387,7 +387,7 @@ export interface ClientConnection {
   /** The number of bytes that were written to the socket but are still buffered. */
   readonly socketBytes?: number;
   /** Closes the connection after the pending replies have been sent. */
-  closeSoon(): void;
+  closeAfterReplies(): void;
   /** Whether the client is disconnecting, in which case no command may start to block. */
   readonly isEnding?: boolean;
   /** Closes the connection immediately. */
@@ -452,7 +452,7 @@ export interface RespClient extends Client {
   /** Cancels the blocked command. It is set only while a command is blocked. */
   cancelWait: ((why: UnblockReason) => void) | undefined;
   /** Switches to this user, in the user's home namespace. */
-  become(account: Account): void;
+  switchUser(account: Account): void;
   /** Registers a callback that runs once, at the next RESET, SESSION.CLOSE or disconnect. */
   onReset(run: () => void): void;
   /**

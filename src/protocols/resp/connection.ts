@@ -189,7 +189,7 @@ export class Connection implements ClientConnection {
       this.#flushes++;
       this.#flush();
     }
-    return this.#output.expect(last);
+    return this.#output.reserveReply(last);
   }
 
   get socketBytes(): number {
@@ -198,11 +198,11 @@ export class Connection implements ClientConnection {
 
   /** Closes or hands over the connection, because the listener is shutting down. */
   drain(): void {
-    if (!this.isEnding && this.#forwarder?.ownsConnection !== true) this.#served.beginLeaving();
-    this.closeSoon();
+    if (!this.isEnding && this.#forwarder?.ownsConnection !== true) this.#served.beginHandover();
+    this.closeAfterReplies();
   }
 
-  closeSoon(): void {
+  closeAfterReplies(): void {
     if (this.#closing || this.#forwarder?.ownsConnection === true) return;
     this.#closing = true;
     if (this.#executing) this.#linger.skipQuietPeriod();
@@ -310,7 +310,7 @@ export class Connection implements ClientConnection {
     const since = this.#server.clock.monotonic();
     this.client.lastCommand = spec;
     this.#held = true;
-    this.#spans?.held();
+    this.#spans?.markWaiting();
     this.#wait(admission, () => {
       this.#held = false;
       return this.#runTimed(request, since);
@@ -435,7 +435,7 @@ export class Connection implements ClientConnection {
     if (!this.#closing || this.#waiting) return;
     if (!this.#isUnregistered) {
       this.#isUnregistered = true;
-      if (this.#served.isLeaving) this.#handoverState = saveClientState(this.client);
+      if (this.#served.isHandingOver) this.#handoverState = saveClientState(this.client);
       this.#server.remove(this.client);
     }
     if (!this.#output.empty || this.#linger.hasStarted) return;

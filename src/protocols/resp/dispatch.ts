@@ -54,7 +54,7 @@ export function dispatch(
     const command = resolveSubcommand(spec, request.args);
     client.lastCommand = command;
     if (client.counts.name !== command.name) {
-      client.counts = client.server.clients.stats.of(command.name);
+      client.counts = client.server.clients.stats.countsFor(command.name);
     }
     client.commands++;
     const ready = spec.prepare?.(client, request.args);
@@ -124,9 +124,9 @@ function checkRequest(client: RespClient, { name, spec, args }: Request): Comman
     if (limits?.isOn === true) admitCommand(client, limits, { name, spec, args });
     return spec;
   } catch (error) {
-    client.queue?.refused();
+    client.queue?.markFailed();
     if (spec !== undefined) {
-      client.server.clients.stats.of(resolveSubcommand(spec, args).name).rejected++;
+      client.server.clients.stats.countsFor(resolveSubcommand(spec, args).name).rejected++;
     }
     if (spec?.name !== "exec") throw error;
     // An EXEC that is rejected ends the transaction, if there is one.
@@ -158,7 +158,7 @@ function refusalOf(
     return new ReplyError("NOAUTH Authentication required.");
   }
   if (spec === undefined) return undefined;
-  if (client.version === 2 && !client.subscriptions.none) {
+  if (client.version === 2 && !client.subscriptions.isEmpty) {
     if (!spec.flags.includes("when-subscribed")) return subscribedError(spec.name);
   }
   const { arity } = spec;

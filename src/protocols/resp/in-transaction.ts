@@ -115,7 +115,7 @@ export function recordTransactionFailure(
   const isSingle = spec.name !== "exec" && spec.group !== "scripting" && !client.isInForwardedExec;
   if (!isSingle || !isSizeLimit(error)) abortOnFatalError(transaction, error);
   if (spec.name === "BEGIN") client.hasFailedBegin = true;
-  else if (spec.name !== "exec") client.queue?.refused();
+  else if (spec.name !== "exec") client.queue?.markFailed();
   else if (client.queue !== undefined) discardMultiQueue(client);
 }
 

@@ -93,6 +93,6 @@ export function knownShards(client: RespClient): readonly KnownShard[] {
     const own = settled.filter(([, , owner]) => owner === shard);
     const ranges = own.map(([first, last]) => [first, last] as const);
     const nodes = port === undefined ? [] : [{ ...node, port }];
-    return { ranges, nodes, isUp: links.to(shard) !== undefined };
+    return { ranges, nodes, isUp: links.linkToken(shard) !== undefined };
   });
 }

@@ -40,8 +40,8 @@ export class LeaderForwarder {
   intercept(request: Request): boolean {
     const { client, wait } = this.#parts;
     try {
-      const isAlone = this.#relay.isAsked(request.spec, client);
-      if (!isAlone && this.#relay.isHere(request.spec, request.args, client)) return false;
+      const isAlone = this.#relay.isForwardedAlone(request.spec, client);
+      if (!isAlone && this.#relay.runsLocally(request.spec, request.args, client)) return false;
       wait(isAlone ? this.#forwardRequest(request) : this.#forwardConnection(request));
     } catch (error) {
       this.#replyWithError(error);
@@ -57,10 +57,10 @@ export class LeaderForwarder {
   afterLocalCommand(request: Request, before: number, errors: number): Promise<void> | undefined {
     const { reply } = this.#parts;
     if (reply.errors === errors) {
-      this.#relay.done(request.spec, request.args);
+      this.#relay.recordSuccess(request.spec, request.args);
       return undefined;
     }
-    if (!this.#relay.isForLeader(request)) return undefined;
+    if (!this.#relay.shouldRetryOnLeader(request)) return undefined;
     reply.rewind(before);
     return this.#forwardConnection(request);
   }
@@ -96,7 +96,8 @@ export class LeaderForwarder {
       this.ownsConnection = false;
       this.#replyWithError(error);
       // The rest of a transaction could reach the leader without its MULTI, BEGIN or WATCH.
-      if (client.server.isClosing || spec?.group === "transactions") client.connection.closeSoon();
+      if (client.server.isClosing || spec?.group === "transactions")
+        client.connection.closeAfterReplies();
       return;
     }
     // Never resolve, so that this connection runs no more commands.

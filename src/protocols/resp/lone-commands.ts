@@ -65,7 +65,7 @@ export class ConnectionlessCommands {
   }
 
   /** Runs the commands between MULTI and EXEC, and returns the list of their replies. */
-  runTogether(caller: CommandCaller, commands: readonly CommandWords[]): Promise<JsonReply> {
+  runAtomically(caller: CommandCaller, commands: readonly CommandWords[]): Promise<JsonReply> {
     for (const command of commands) this.#check(caller, command);
     return this.#runAll(caller, [[Buffer.from("MULTI")], ...commands, [Buffer.from("EXEC")]]);
   }
@@ -137,7 +137,7 @@ export class ConnectionlessCommands {
       connection: {
         whenSent,
         push: nothing,
-        closeSoon: nothing,
+        closeAfterReplies: nothing,
         destroy: nothing,
         isBlocked: () => false,
         waitingBytes: { input: 0, output: 0 },
@@ -149,7 +149,7 @@ export class ConnectionlessCommands {
     });
     client.version = 3;
     if (caller.account !== undefined) {
-      client.become(caller.account);
+      client.switchUser(caller.account);
       client.authenticated = true;
     }
     client.session.enterNamespace(caller.namespace);

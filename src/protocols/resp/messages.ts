@@ -37,7 +37,7 @@ export function publishMessage(
     }
     if (awaited.state === "pending") awaited.addHooks([send]);
   }
-  return server.engine.pubsub.listeners(message.kind, message.channel);
+  return server.engine.pubsub.receiverCount(message.kind, message.channel);
 }
 
 export function sendMessage(

@@ -53,7 +53,7 @@ export class Monitors {
   }
 
   /** Whether a client of this process is monitoring. */
-  get isOwn(): boolean {
+  get hasLocalClients(): boolean {
     return this.#clients.size > 0;
   }
 
@@ -76,7 +76,7 @@ export class Monitors {
    * Sends an executed command to all monitors. Admin commands are skipped, as they may hold
    * secrets.
    */
-  tell(address: string, { name, spec, args }: DoneCommand, namespace: string): void {
+  reportCommand(address: string, { name, spec, args }: DoneCommand, namespace: string): void {
     if (spec.flags.includes("admin") || spec.flags.includes("skip-monitor")) return;
     const ms = this.#clock.now();
     const time = `${Math.floor(ms / 1_000)}.${String(Math.floor(ms % 1_000)).padStart(3, "0")}000`;

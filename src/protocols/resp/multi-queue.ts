@@ -54,7 +54,7 @@ export class MultiQueue implements CommandQueue {
     this.mayWrite ||= mayWrite(command);
   }
 
-  refused(): void {
+  markFailed(): void {
     this.#isRefused = true;
   }
 

@@ -99,7 +99,7 @@ export class OutputQueue {
 
   /** Appends `bytes` to the output. */
   add(bytes: Buffer): void {
-    if (this.#entries.length > 0) return this.expect(undefined).fill(bytes, 1);
+    if (this.#entries.length > 0) return this.reserveReply(undefined).fill(bytes, 1);
     this.#waitingBytes += bytes.length;
     return this.#send(bytes);
   }
@@ -108,7 +108,7 @@ export class OutputQueue {
    * Sends `bytes` once `settled` resolves. If it rejects, sends `instead(error)` in their place.
    */
   addWhen(settled: Promise<void>, bytes: Buffer, instead: (error: unknown) => Buffer): void {
-    const entry = this.expect(undefined);
+    const entry = this.reserveReply(undefined);
     const fill = (given: Buffer): void => {
       this.#waitingBytes -= bytes.length;
       entry.fill(given, 1);
@@ -124,7 +124,7 @@ export class OutputQueue {
    * Reserves the position of one reply. Reuses the placeholder `last` if nothing was added after
    * it.
    */
-  expect(last: ReplyPlaceholder | undefined): ReplyPlaceholder {
+  reserveReply(last: ReplyPlaceholder | undefined): ReplyPlaceholder {
     let entry = this.#entries.at(-1);
     if (entry === undefined || entry !== last || entry.left === 0) {
       entry = new Entry(this.#filled);

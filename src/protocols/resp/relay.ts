@@ -52,7 +52,7 @@ export class LeaderRelay {
    * Whether the follower answers the command itself. Throws MOVED for clients that follow
    * redirects.
    */
-  isHere(spec: CommandSpec | undefined, args: readonly Buffer[], client: RespClient): boolean {
+  runsLocally(spec: CommandSpec | undefined, args: readonly Buffer[], client: RespClient): boolean {
     if (spec === undefined) return true;
     const { hasRows, isPartial } = this.#leader;
     // Only requests refresh the replica, so a blocked read would never wake up.
@@ -77,7 +77,7 @@ export class LeaderRelay {
    * INFO: only the leader has the statistics of all shards, and many clients send INFO before
    * READONLY.
    */
-  isAsked(spec: CommandSpec | undefined, client: RespClient): boolean {
+  isForwardedAlone(spec: CommandSpec | undefined, client: RespClient): boolean {
     if (spec?.name !== "info" || !client.authenticated) return false;
     return this.#leader.isPartial && this.#leader.address !== undefined;
   }
@@ -92,13 +92,13 @@ export class LeaderRelay {
   /**
    * Whether a failed request must be retried on the leader. A login is, since the user may be new.
    */
-  isForLeader({ spec, args, failure }: Request): boolean {
+  shouldRetryOnLeader({ spec, args, failure }: Request): boolean {
     if (failure === replicaCannotAnswerError) return true;
     return spec?.name === "auth" || (spec?.name === "hello" && args.length > 1);
   }
 
   /** Records a command that succeeded on the follower, so that its effect can be replayed. */
-  done(spec: CommandSpec | undefined, args: readonly Buffer[]): void {
+  recordSuccess(spec: CommandSpec | undefined, args: readonly Buffer[]): void {
     const name = spec?.name ?? "";
     const second = String(args[0]).toLowerCase();
     if (name === "cluster") this.#knowsCluster ||= clusterMaps.has(second);
@@ -131,7 +131,7 @@ export class LeaderRelay {
 }
 
 function isInCopies(client: RespClient, command: Omit<SentCommand, "name">): boolean {
-  return client.server.oldReads?.takes(client, command) === true;
+  return client.server.oldReads?.accepts(client, command) === true;
 }
 
 /** Encodes a command and its arguments as a RESP request. */

@@ -15,7 +15,7 @@ export function runCommand(
   reply: ReplyWriter,
 ): void | Promise<void> {
   const { spec, args, run } = command;
-  const tellsMisses = client.server.engine.keyspaceEvents.tellsMisses && run === undefined;
+  const tellsMisses = client.server.engine.keyspaceEvents.publishesMisses && run === undefined;
   const missed = tellsMisses ? findMissingKeys(client, spec, args) : undefined;
   let done: void | Promise<void>;
   try {
@@ -37,13 +37,13 @@ export function runCommand(
 
 function ended(client: RespClient, command: CountedCommand): void {
   const { counts } = command;
-  counts.called();
+  counts.recordCall();
   client.ran = counts;
-  client.tracking?.ran(command.spec, command.args);
+  client.tracking?.afterCommand(command.spec, command.args);
   const { monitors } = client.server.clients;
   if (!monitors.isOn) return;
   const address = command.isOfScript ? "lua" : client.remoteAddress;
-  monitors.tell(address, command, client.session.namespaceName);
+  monitors.reportCommand(address, command, client.session.namespaceName);
 }
 
 function failed(client: RespClient, command: CountedCommand): void {
@@ -62,7 +62,7 @@ export function recordCommandDuration(client: RespClient, command: SentCommand, 
   } = client;
   if (ran === undefined) return;
   client.ran = undefined;
-  ran.took(ms, clients.stats.keepsHistograms);
+  ran.recordDuration(ms, clients.stats.keepsHistograms);
   const { name, spec, args } = command;
   if (spec.name === "exec") return;
   if (clients.slowLog.isSlow(ms)) clients.slowLog.add(ms, () => [name, ...args], client);

@@ -6,7 +6,7 @@ import { MessageEncoder, Subscriptions } from "./subscriptions.ts";
 
 test("Subscriptions counts shard channels separately, and each name once", () => {
   const subscriptions = new Subscriptions(new PubSub(), () => {});
-  assert.equal(subscriptions.none, true);
+  assert.equal(subscriptions.isEmpty, true);
   subscriptions.add("channel", "a");
   subscriptions.add("channel", "a");
   subscriptions.add("pattern", "a");
@@ -14,7 +14,7 @@ test("Subscriptions counts shard channels separately, and each name once", () =>
   assert.equal(subscriptions.count("channel"), 2);
   assert.equal(subscriptions.count("shard"), 1);
   subscriptions.remove("channel", "b");
-  assert.equal(subscriptions.none, false);
+  assert.equal(subscriptions.isEmpty, false);
 });
 
 test("Subscriptions.clear() ends all of them", () => {
@@ -25,7 +25,7 @@ test("Subscriptions.clear() ends all of them", () => {
   assert.equal(pubsub.publish("a", Buffer.from("1")), 2);
   subscriptions.clear();
   assert.equal(pubsub.publish("a", Buffer.from("2")), 0);
-  assert.equal(subscriptions.none, true);
+  assert.equal(subscriptions.isEmpty, true);
   assert.equal(heard.length, 2);
 });
 

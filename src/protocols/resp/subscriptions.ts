@@ -28,7 +28,7 @@ export class Subscriptions implements PubSubSubscriber {
   }
 
   /** Whether the client has no subscriptions. */
-  get none(): boolean {
+  get isEmpty(): boolean {
     return this.#total === 0;
   }
 

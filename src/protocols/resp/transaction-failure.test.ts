@@ -183,7 +183,7 @@ test("a process that refuses commands for a while keeps no part of a MULTI", asy
   const all = await SimulatedShards.start(t, { count: 1 });
   const client = all.connect(0);
   const refusal = new CronosError("UNAVAILABLE", "Not ready");
-  const behind = t.mock.getter(all.shards(0), "behind", () => refusal);
+  const behind = t.mock.getter(all.shards(0), "outdatedError", () => refusal);
   const replies = await client.pipeline("MULTI", "INCR k", "EXEC", "MULTI");
   assert.deepEqual(replies, ["OK", "QUEUED", "-TRYAGAIN Not ready", "OK"]);
   behind.mock.restore();

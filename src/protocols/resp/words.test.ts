@@ -9,9 +9,9 @@ function words(text: string): ArgumentReader {
 test("ArgumentReader reads one argument after another", () => {
   const read = words("a meta 12 -3");
   assert.equal(read.text(), "a");
-  assert.equal(read.isWord("AT"), false);
-  assert.equal(read.isWord("META"), true);
-  assert.deepEqual([read.integer(), read.integer(), read.left], [12, -3, 0]);
+  assert.equal(read.takeKeyword("AT"), false);
+  assert.equal(read.takeKeyword("META"), true);
+  assert.deepEqual([read.integer(), read.integer(), read.remaining], [12, -3, 0]);
   assert.throws(() => read.text(), /ERR syntax error/);
 });
 

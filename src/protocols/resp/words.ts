@@ -14,7 +14,7 @@ export class ArgumentReader {
   }
 
   /** The number of unread arguments. */
-  get left(): number {
+  get remaining(): number {
     return this.#args.length - this.#at;
   }
 
@@ -43,7 +43,7 @@ export class ArgumentReader {
   }
 
   /** Consumes the next argument if it equals the keyword, ignoring case. Returns whether it did. */
-  isWord(word: string): boolean {
+  takeKeyword(word: string): boolean {
     if (!isKeyword(this.#args[this.#at], word)) return false;
     this.#at++;
     return true;
@@ -52,9 +52,9 @@ export class ArgumentReader {
   /** Reads all remaining arguments as NAME value pairs. Each name may appear at most once. */
   options(names: readonly string[]): ParsedCommandOptions {
     const found = new Map<string, ArgumentReader>();
-    while (this.left > 0) {
+    while (this.remaining > 0) {
       const name = this.bytes().toString("latin1").toUpperCase();
-      if (!names.includes(name) || found.has(name) || this.left === 0) throw syntaxError();
+      if (!names.includes(name) || found.has(name) || this.remaining === 0) throw syntaxError();
       found.set(name, new ArgumentReader([this.bytes()]));
     }
     return new ParsedCommandOptions(found);

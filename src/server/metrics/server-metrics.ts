@@ -241,7 +241,7 @@ export class ServerMetrics implements EngineMetrics {
   }
 
   /** Records the same latency for this many RESP commands. */
-  respAnswered(durationMs: number, commands: number): void {
+  recordRespLatency(durationMs: number, commands: number): void {
     this.#respDurations.observe(durationMs, commands);
   }
 
@@ -251,7 +251,7 @@ export class ServerMetrics implements EngineMetrics {
   }
 
   /** Records the latency of a MongoDB command. */
-  mongoAnswered(durationMs: number): void {
+  recordMongoLatency(durationMs: number): void {
     this.#mongoDurations.observe(durationMs);
   }
 

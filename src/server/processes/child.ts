@@ -39,7 +39,7 @@ export class ShardChildProcess {
     this.ended = new Promise((resolve) => {
       const end = (how: string): void => {
         this.#hasEnded = true;
-        const { code = "INTERNAL", message } = this.heard("failed") ?? {};
+        const { code = "INTERNAL", message } = this.lastMessage("failed") ?? {};
         const text = message ?? `The process of shard ${start.place.shard} has ended: ${how}`;
         resolve(new CronosError(code as ErrorCode, text));
       };
@@ -61,18 +61,18 @@ export class ShardChildProcess {
     return this.#process.exitCode === 0;
   }
 
-  heard<Wanted extends Kind>(kind: Wanted): MessageOf<Wanted> | undefined {
+  lastMessage<Wanted extends Kind>(kind: Wanted): MessageOf<Wanted> | undefined {
     return this.#lastMessages.get(kind) as MessageOf<Wanted> | undefined;
   }
 
   /** Resolves with the latest or next matching message. Rejects if the process exits first. */
-  says<Wanted extends Kind>(
+  waitForMessage<Wanted extends Kind>(
     kind: Wanted,
     isMeant = (_message: MessageOf<Wanted>): boolean => true,
   ): Promise<MessageOf<Wanted>> {
     return new Promise((resolve, reject) => {
       const check = (): void => {
-        const message = this.heard(kind);
+        const message = this.lastMessage(kind);
         if (message === undefined || !isMeant(message)) this.#process.once("message", check);
         else resolve(message);
       };

@@ -61,7 +61,7 @@ export class ClientPorts {
   }
 
   /** Assigns waiting connections. Call this whenever the available processes may have changed. */
-  handOut(): void {
+  assignWaiting(): void {
     const known = new Map<SharedPortName, readonly AcceptingProcess[]>();
     const takersOf = (port: SharedPortName) =>
       getOrCreate(known, port, () => this.#acceptingProcesses(port));
@@ -116,7 +116,7 @@ export class ClientPorts {
   #take(client: Client): void {
     if (this.#isClosed) return void client[1].destroy();
     this.#waiting.push(client);
-    return this.handOut();
+    return this.assignWaiting();
   }
 }
 

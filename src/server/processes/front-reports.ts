@@ -93,7 +93,7 @@ export class GatewayReports {
   }
 
   #send(): void {
-    if (this.#report !== undefined) this.#service.tell(META_SHARD, "served", this.#report);
+    if (this.#report !== undefined) this.#service.notify(META_SHARD, "served", this.#report);
     this.#timer?.cancel();
     this.#report = this.#timer = undefined;
   }

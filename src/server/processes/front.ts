@@ -37,8 +37,8 @@ export async function startGateway(parts: GatewayParts): Promise<() => Promise<u
   const mongo = openPort && (await listenForMongo(must(config.mongo), { ...parts, openPort }));
   reports.connections = () => ({
     mongo: parts.clients.countOf("mongo"),
-    grpc: (grpc?.connections() ?? 0) - parts.ports.continued("grpc"),
-    http: (http?.connections() ?? 0) - parts.ports.continued("http"),
+    grpc: (grpc?.connections() ?? 0) - parts.ports.proxiedCount("grpc"),
+    http: (http?.connections() ?? 0) - parts.ports.proxiedCount("http"),
   });
   return () => Promise.all([grpc?.close(), http?.close(), mongo?.close()]);
 }
@@ -84,7 +84,7 @@ async function startHttp(address: ListenAddress, parts: GatewayParts): Promise<G
     count: (_: string, sender: string) => reports.pointsFrom(sender),
     watch: throwNotForwarded,
   };
-  const takesPoints = (): boolean => !limits.isOn && shards.behind === undefined;
+  const takesPoints = (): boolean => !limits.isOn && shards.outdatedError === undefined;
   const eventsOf = (namespace: string) => engine.eventsOf(namespace);
   const own = {
     stats: engine,

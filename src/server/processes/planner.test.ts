@@ -23,7 +23,7 @@ async function planned(t: TestContext) {
       tell: (each) => told.push(each),
     });
     await all.until(planner.lead(all.engine(0), all.shards(0)));
-    await all.until(all.shards(0).balancer.reached());
+    await all.until(all.shards(0).balancer.whenReached());
     return planner;
   };
   const take = () => told.splice(0).map(({ count, isReached }) => [count, isReached]);
@@ -43,9 +43,9 @@ test("ProcessPlanner gives a drained shard no slots before the supervisor has re
     [2, true],
   ]);
   const adding = planner.change(all.shards(0), (plan) => addShards(plan, 1));
-  planner.followed();
-  assert.equal(await all.waits(adding), true);
-  planner.followed();
+  planner.acknowledged();
+  assert.equal(await all.isPending(adding), true);
+  planner.acknowledged();
   await all.until(adding);
   assert.deepEqual(take()[0], [3, false]);
 });
@@ -76,7 +76,7 @@ test("ProcessPlanner applies --replicas only to a new cluster, and forgets old h
   assert.deepEqual([balancer.plan.replicas], [undefined]);
   assert.match(String(warnings), /keeps each shard on all nodes/);
   await all.until(balancer.change((plan) => ({ ...plan, replicas: 3, holders: [[], ["x"]] })));
-  planner.isEntering = true;
+  planner.isJoiningCluster = true;
   await all.until(planner.lead(all.engine(0), all.shards(0)));
   assert.deepEqual([balancer.plan.replicas, balancer.plan.holders], [2, []]);
 });

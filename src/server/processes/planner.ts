@@ -44,7 +44,7 @@ export interface ProcessPlannerParts {
 
 export class ProcessPlanner {
   /** Whether this start brings a restored or standalone database into a cluster. */
-  isEntering = false;
+  isJoiningCluster = false;
   readonly #parts: ProcessPlannerParts;
   #lastReported = "";
   /** The plan changes that wait until the supervisor has acknowledged all reported plans. */
@@ -62,7 +62,7 @@ export class ProcessPlanner {
   async lead(engine: Engine, { balancer }: Shards): Promise<void> {
     const { log } = this.#parts;
     const changes = [this.#wanted(engine), this.#wantedReplicas(engine)];
-    this.isEntering = false;
+    this.isJoiningCluster = false;
     if (changes.some((change) => change !== undefined)) {
       const wanted = (plan: ShardPlan) =>
         changes.reduce((next, change) => change?.(next) ?? next, plan);
@@ -98,7 +98,7 @@ export class ProcessPlanner {
     return () => timer.cancel();
   }
 
-  followed(): void {
+  acknowledged(): void {
     if (--this.#unacknowledged === 0) for (const resume of this.#waiting.splice(0)) resume();
   }
 
@@ -139,7 +139,7 @@ export class ProcessPlanner {
     const stored = readShardPlan(shard.tip).replicas ?? "all";
     const { replicas = stored } = this.#parts;
     if (!isNode || (stored === "all" && replicas === "all")) return undefined;
-    if (this.isEntering || shard.tip.get(planKey) === undefined) {
+    if (this.isJoiningCluster || shard.tip.get(planKey) === undefined) {
       // A restored plan names the nodes of another cluster.
       return (plan) => withReplicas({ ...plan, holders: [], drained: [], pinned: [] }, replicas);
     }

@@ -15,7 +15,7 @@ import type { ShardProcessInfo } from "./messages.ts";
 
 export interface ServedReplica {
   readonly oldReads: RespStaleReads;
-  /** Prepares the node's replicas for a stale read. See NodeReplicas.show(). */
+  /** Prepares the node's replicas for a stale read. See NodeReplicas.refreshAll(). */
   show(): Promise<boolean>;
   /** Stops serving the replica. Call this before closing its database. */
   close(): void;
@@ -54,7 +54,7 @@ export function replicaServer(
     last?.close();
     last = copies;
     started = started.then(() => copies.start()).catch(onFault);
-    const show = () => copies.show(config.cluster?.deadlines.timeoutMs);
+    const show = () => copies.refreshAll(config.cluster?.deadlines.timeoutMs);
     return { oldReads, show, close: () => copies.close() };
   };
 }

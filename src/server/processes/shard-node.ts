@@ -35,7 +35,7 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
   const onRole = (role: Role): void => {
     log.info({}, `Shard ${shard} is ${role} here`);
     isStopped = role === "stopped";
-    opened?.process?.roster.tell();
+    opened?.process?.roster.sendHeartbeat();
   };
   const shardCount = (): number => shardCountOf(opened?.process?.roster.replicas);
   const node: Promise<OpenNode> = openNode(shardDirectory(config.dataDir, shard), {

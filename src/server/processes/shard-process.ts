@@ -114,7 +114,7 @@ export class ShardProcess {
       } else if (order === "reload") reload();
       else if (order === "ping") void sendToSupervisor({ kind: "pong" });
       else if (isSharedPort(order)) this.#ports.accept(order, socket);
-      else if (order === "followed") this.#planner.followed();
+      else if (order === "followed") this.#planner.acknowledged();
       else this.#awaitedCommand(order).resolve();
     });
     if (!process.connected) return exitCodes.fault;
@@ -168,7 +168,7 @@ export class ShardProcess {
     const { ClusterServer } = await import("../cluster-server.ts");
     // Errors are ignored here, because opening the directory reports them.
     const ownLog = await findLogDirectory(new RealDisk(), this.#config.dataDir).catch(() => {});
-    this.#planner.isEntering = ownLog !== undefined;
+    this.#planner.isJoiningCluster = ownLog !== undefined;
     const server = await ClusterServer.start({
       config: this.#config,
       cluster,
@@ -231,7 +231,7 @@ export class ShardProcess {
     });
     await sendToSupervisor({ kind: "serving", isOn: true });
     const drain = (listeners: Promise<void>) => this.#drain(served, listeners);
-    const readOthers = (goesOn: () => boolean) => shards.readBack.others(goesOn);
+    const readOthers = (goesOn: () => boolean) => shards.verifier.verifyOthers(goesOn);
     const readOtherRows = node === undefined ? readOthers : undefined;
     const others = () => reports.collect();
     return { ...served, control, sharedPort: this.#ports.opener, drain, readOtherRows, others };
@@ -319,10 +319,10 @@ export class ShardProcess {
   async #drain(served: ServedShard, listeners: Promise<unknown>): Promise<void> {
     void sendToSupervisor({ kind: "serving", isOn: false });
     await Promise.all([listeners, served.drain()]);
-    if (this.#config.cluster !== undefined) return served.shards.leave();
+    if (this.#config.cluster !== undefined) return served.shards.prepareHandover();
     // If no drain was requested, the process is stopping because its start failed.
     if (!this.#commands.has("drain")) return;
-    await served.shards.tellEnd();
+    await served.shards.reportLogEnd();
     await sendToSupervisor({ kind: "drained" });
     await this.#awaitedCommand("close").promise;
   }

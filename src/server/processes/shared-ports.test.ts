@@ -27,10 +27,10 @@ test("a connection is proxied to the meta shard's process once that process list
     },
   );
   const connection = await connecting;
-  assert.equal(other.continued("http"), 1);
+  assert.equal(other.proxiedCount("http"), 1);
   connection.write("from");
   const closed = once(connection, "close");
   assert.equal(String(Buffer.concat(await connection.toArray())), "from 192.0.2.1:7");
   await closed;
-  assert.equal(other.continued("http"), 0);
+  assert.equal(other.proxiedCount("http"), 0);
 });

@@ -101,7 +101,7 @@ export class SharedPorts {
   }
 
   /** Returns the number of connections that this process is proxying to the meta shard. */
-  continued(port: SharedPortName): number {
+  proxiedCount(port: SharedPortName): number {
     return this.#proxied[port];
   }
 

@@ -84,24 +84,25 @@ export class Supervisor {
       await this.#ports.listen(shared, this.#parts.probes);
       this.#planQueue = new Promise((resolve) => (this.#isStarted = resolve));
       const meta = this.#fork(META_SHARD);
-      const { held, stored, isEmpty } = await meta.says("planned");
+      const { held, stored, isEmpty } = await meta.waitForMessage("planned");
       const isNode = this.#config.cluster !== undefined;
       // A cluster node copies missing shards from other nodes instead.
       if (!isNode) await checkShardsExist(new RealDisk(), this.#config.dataDir, stored);
       this.#forkMissing([...held, ...found]);
       const children = [...this.#children.values()];
       const failed = Promise.race(children.map(({ ended }) => ended));
-      const ready = Promise.all(children.map((child) => child.says("ready")));
+      const ready = Promise.all(children.map((child) => child.waitForMessage("ready")));
       // A new database distributes its slots before it serves the first client.
-      const spread = isEmpty && !isNode && meta.says("planned", ({ isReached }) => isReached);
+      const spread =
+        isEmpty && !isNode && meta.waitForMessage("planned", ({ isReached }) => isReached);
       const all = Promise.all([ready, spread]).then(() => undefined);
       const failure = await Promise.race([all, failed]);
       if (failure !== undefined) throw failure;
       this.#state = "ready";
       this.#isStarted();
-      this.#ports.handOut();
+      this.#ports.assignWaiting();
       watchChildren(this.#children, this.#parts);
-      return meta.heard("ready")?.line as ReadyLine;
+      return meta.lastMessage("ready")?.line as ReadyLine;
     } catch (error) {
       await this.#stopAll([...this.#children.values()], "now");
       throw error;
@@ -138,8 +139,10 @@ export class Supervisor {
       if (child.isReady) child.order("retire");
       else child.kill();
     }
-    await Promise.allSettled(children.map((child) => child.says("retired")));
-    const hasHandedOver = children.some((child) => child.heard("retired")?.hasHandedOver === true);
+    await Promise.allSettled(children.map((child) => child.waitForMessage("retired")));
+    const hasHandedOver = children.some(
+      (child) => child.lastMessage("retired")?.hasHandedOver === true,
+    );
     if (hasHandedOver) await sleep(this.#parts.clock, HANDOVER_GRACE_MS);
   }
 
@@ -174,10 +177,11 @@ export class Supervisor {
     const awake = [...this.#children].filter(([shard, { isReady, unanswered }]) => {
       return isReady && unanswered < UNRESPONSIVE_AFTER_PINGS && shard < (this.#plan?.wanted ?? 0);
     });
-    const serving = awake.filter(([, child]) => child.heard("serving")?.isOn === true);
+    const serving = awake.filter(([, child]) => child.lastMessage("serving")?.isOn === true);
     // During an upgrade only the meta shard serves MongoDB, as older nodes accept no relayed
     // commands.
-    const isOfMeta = port === "mongo" && this.#children.get(META_SHARD)?.heard("upgrading")?.isOn;
+    const isOfMeta =
+      port === "mongo" && this.#children.get(META_SHARD)?.lastMessage("upgrading")?.isOn;
     const meta = awake.filter(([shard]) => shard === META_SHARD);
     const ready = serving.length === 0 || isOfMeta === true ? meta : serving;
     const isOpen = this.#state === "ready" || this.#state === "handing over";
@@ -201,8 +205,8 @@ export class Supervisor {
     void child.ended.then(({ message }) => {
       this.#ports.ended(child);
       if (this.#state !== "ready" || this.#children.get(shard) !== child) return;
-      if (child.heard("surplus") !== undefined) return;
-      const failures = child.heard("ready") === undefined ? failedStarts + 1 : 0;
+      if (child.lastMessage("surplus") !== undefined) return;
+      const failures = child.lastMessage("ready") === undefined ? failedStarts + 1 : 0;
       const afterMs = backoffMs(RESTART_BACKOFF, failures);
       this.#parts.log.error({ shard, afterMs }, `${message}. Restarting it`);
       const alive = this.#parts.clock.keepAlive();
@@ -220,10 +224,10 @@ export class Supervisor {
       this.#addresses.set(shard, message);
       const about = { shard, process: this.#children.get(shard)?.pid, port: message.shardPort };
       this.#parts.log.info(about, "A shard is ready");
-      this.#ports.handOut();
+      this.#ports.assignWaiting();
     } else if (message.kind === "planned") this.#enqueuePlan(message);
     else if (message.kind === "surplus") this.#enqueueRemoval(shard);
-    else if (message.kind === "pong" || message.kind === "serving") this.#ports.handOut();
+    else if (message.kind === "pong" || message.kind === "serving") this.#ports.assignWaiting();
     else if (message.kind === "reloaded" && shard === META_SHARD) this.#reloaded(message.values);
   }
 
@@ -325,7 +329,7 @@ async function stopGracefully(children: readonly ShardChildProcess[]): Promise<v
     if (child.isReady) child.order("drain");
     else child.kill();
   }
-  await Promise.allSettled(children.map((child) => child.says("drained")));
+  await Promise.allSettled(children.map((child) => child.waitForMessage("drained")));
   for (const child of children) if (child.isReady) child.order("close");
   await Promise.all(children.map(({ ended }) => ended));
 }

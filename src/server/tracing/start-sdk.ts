@@ -69,10 +69,10 @@ export function startTracingSdk(
 }
 
 function logSdkErrors(warnings: ThrottledWarnings): void {
-  const tell = (message: string): void => warnings.tell("sdk", `Tracing: ${message}`);
+  const tell = (message: string): void => warnings.warn("sdk", `Tracing: ${message}`);
   const logger = { error: tell, warn: tell, info: tell, debug: tell, verbose: tell };
   diag.setLogger(logger, DiagLogLevel.WARN);
   setGlobalErrorHandler((error) => {
-    warnings.tell("export", `Tracing: spans were not sent: ${toCronosError(error).message}`);
+    warnings.warn("export", `Tracing: spans were not sent: ${toCronosError(error).message}`);
   });
 }

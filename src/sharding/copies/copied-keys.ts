@@ -43,7 +43,7 @@ export class ReplicaKeys implements KeyCalls {
     const session = parts.openSession();
     this.#service = parts.links.offer<Calls>("copied keys", {
       operate: (...[, version, namespace, name, args]) => {
-        return this.readOwn(session, version, (): unknown => {
+        return this.readLocal(session, version, (): unknown => {
           session.enterNamespace(namespace);
           return Reflect.apply(keyOperations[name], undefined, [session, ...args]);
         });
@@ -87,7 +87,7 @@ export class ReplicaKeys implements KeyCalls {
    * Runs `read` on this process's replica, without a lease or locks. Throws if slots are moving, or
    * if the caller routed the read with another `version` of the slot map.
    */
-  readOwn<T>(session: Session, version: number, read: () => T): T {
+  readLocal<T>(session: Session, version: number, read: () => T): T {
     const { shard } = this.#parts;
     if (this.map.version !== version || this.map.isMoving) throw slotsMovingError();
     let result: T | undefined;

@@ -46,8 +46,8 @@ test("replicas serve no reads until each has the data that was moved to its shar
   const node = await ReplicaNode.start(t, all);
   // Keys move first, so the replica of shard 2 gets the final slot map for keys, but no points.
   const { spread } = all.engine(0).seriesModels;
-  const reach = spread.reach.bind(spread);
-  t.mock.method(spread, "reach", async (shards?: number[]) => {
+  const reach = spread.whenReachable.bind(spread);
+  t.mock.method(spread, "whenReachable", async (shards?: number[]) => {
     t.mock.restoreAll();
     await all.engine(2).shardParts.shard.tipDurable();
     node.catchUpNow(2);

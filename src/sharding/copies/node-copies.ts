@@ -88,7 +88,7 @@ export class NodeReplicas {
    * false if the read must go to the leaders, because a replica lacks data or has not replied
    * within twice the timeout.
    */
-  async show(timeoutMs = defaultClusterTimeouts.timeoutMs): Promise<boolean> {
+  async refreshAll(timeoutMs = defaultClusterTimeouts.timeoutMs): Promise<boolean> {
     this.#engine.refresh();
     const { version, shards } = this.keys.map;
     const shares = this.#topics.shares;
@@ -122,7 +122,7 @@ export class NodeReplicas {
       spread: (session) => ({ ...unused, transactions: session, keysOf, zmapOf }),
       topics: {
         events,
-        counts: () => this.show().then(counts),
+        counts: () => this.refreshAll().then(counts),
         isAway: () => false,
       },
       close: () => this.close(),

@@ -20,11 +20,11 @@ test("buckets leave a drained shard, and a divided bucket extends to a new shard
 
 test("a move starts again after a restart of the meta shard", async (t) => {
   const db = await BucketShards.divided(t, 30);
-  db.all.lives[2]?.clock.pause();
+  db.all.processes[2]?.clock.pause();
   db.beginMove("b", 1).catch(() => {});
   await db.all.settle();
   db.all.kill(0);
-  db.all.lives[2]?.clock.resume();
+  db.all.processes[2]?.clock.resume();
   await db.all.restart(0);
   await db.all.time.advance(5_000);
   assert.deepEqual(db.stored(), [0, 30, 0]);

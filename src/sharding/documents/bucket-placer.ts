@@ -76,7 +76,7 @@ export class BucketPlacer {
   }
 
   /** Moves all buckets off the shards that are being drained. */
-  async gather(): Promise<void> {
+  async evacuateDrained(): Promise<void> {
     const choose: ChooseLayout = ({ key, shards }) => {
       const owners = this.#owners;
       if (shards.every((shard) => shard === META_SHARD || owners.includes(shard))) return undefined;

@@ -77,9 +77,10 @@ export class BucketRoutes {
       if (target === undefined) result = invokeDocumentCall(calls, context, call);
       else {
         const { shards } = placementOf(target.bucket);
-        result = shards.length > 1 ? divided(target) : this.on(target, shards[0] as number, call);
+        result =
+          shards.length > 1 ? divided(target) : this.runOn(target, shards[0] as number, call);
       }
-      return isWriteCall(call.name) || call.mode ? traffic.writing(name, result) : result;
+      return isWriteCall(call.name) || call.mode ? traffic.trackWrite(name, result) : result;
     });
   }
 
@@ -127,7 +128,7 @@ export class BucketRoutes {
    * Like send(), but runs the call synchronously if the part is local. Must be called in the same
    * tick as the find() that returned `target`.
    */
-  on<Name extends DocumentCallName>(
+  runOn<Name extends DocumentCallName>(
     target: BucketTarget,
     shard: number,
     call: BucketPartCall<Name>,
@@ -167,7 +168,7 @@ export class BucketRoutes {
     if (context.transaction !== undefined) return this.#inTransaction(context, shard, call);
     // The part must see the session's earlier writes, and the definition that the session saw.
     if (context.pending) await context.settled();
-    if (batch !== undefined) await batches.turnTo(batch, shard);
+    if (batch !== undefined) await batches.switchTo(batch, shard);
     for (const since = clock.monotonic(); ; await sleep(clock, RETRY_MS)) {
       const starting = links.whenUp(shard);
       if (starting !== undefined) await starting;
@@ -186,9 +187,9 @@ export class BucketRoutes {
    * Runs writes on several parts and returns their results. If one fails, the others may still have
    * been applied.
    */
-  async together<T>({ context }: BucketTarget, writes: () => Promise<T>[]): Promise<T[]> {
+  async writeToParts<T>({ context }: BucketTarget, writes: () => Promise<T>[]): Promise<T[]> {
     if (context.transaction !== undefined)
-      return this.orEnd(context, () => allSettledOrThrow(writes()));
+      return this.abortIfPartial(context, () => allSettledOrThrow(writes()));
     return awaitAllWrites(writes()).catch((error: unknown) => {
       throw isCronosError(error, "UNAVAILABLE") ? lostResponseError() : error;
     });
@@ -198,7 +199,7 @@ export class BucketRoutes {
    * Runs `work`, and aborts the call's transaction if `work` fails after some of its writes
    * succeeded.
    */
-  async orEnd<T>(context: CallContext, work: () => MaybePromise<T>): Promise<T> {
+  async abortIfPartial<T>(context: CallContext, work: () => MaybePromise<T>): Promise<T> {
     const transaction = must(context.transaction);
     const before = this.#writes.get(transaction);
     try {
@@ -223,7 +224,7 @@ export class BucketRoutes {
     try {
       await branches.service.call(address.process, "enlist", address, shard, isWrite);
       // After a handover, the coordinator may reach the shard before this process does.
-      if (this.host.links.to(shard) === undefined) await this.host.links.whenUp(shard);
+      if (this.host.links.linkToken(shard) === undefined) await this.host.links.whenUp(shard);
       const transaction = { ...address, isIsolated: parts.buckets.locks.isIsolated(own) };
       const result = await this.#server.call(shard, { ...call, transaction }, context);
       if (isWrite) this.#writes.set(own, (this.#writes.get(own) ?? 0) + 1);
@@ -231,7 +232,7 @@ export class BucketRoutes {
     } catch (thrown) {
       // Abort explicitly: the coordinator may still reach the shard, and would commit the
       // transaction without this call.
-      const isDown = this.host.links.to(shard) === undefined;
+      const isDown = this.host.links.linkToken(shard) === undefined;
       const error = isDown
         ? abortedError(`shard ${shard} was not running`)
         : unknownToAborted(thrown);

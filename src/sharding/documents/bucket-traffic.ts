@@ -21,7 +21,7 @@ export class BucketTraffic {
   #counts = new Map<number, number>();
   #transacted = new Set<number>();
 
-  writing<T>(bucket: string, write: MaybePromise<T>): MaybePromise<T> {
+  trackWrite<T>(bucket: string, write: MaybePromise<T>): MaybePromise<T> {
     if (write instanceof Promise) {
       const end = (): void => void this.#writes.delete(write);
       this.#writes.set(write, bucket);

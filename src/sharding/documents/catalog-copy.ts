@@ -94,7 +94,7 @@ export class CatalogCopy {
     links.onUp((other) => {
       if (other !== META_SHARD) return;
       this.#hasAll = !this.#isStoring && this.#stored().length === 0;
-      if (!this.#hasAll) this.#service.tell(META_SHARD, "resend");
+      if (!this.#hasAll) this.#service.notify(META_SHARD, "resend");
     });
   }
 
@@ -153,7 +153,7 @@ export class CatalogCopy {
 
   #sendAll(other: number): void {
     const all = { rows: new Map(this.#rows), scopes: this.#scopes, isAll: true };
-    this.#service.tell(other, "update", all);
+    this.#service.notify(other, "update", all);
   }
 
   async #send(update: Update): Promise<void> {

@@ -67,7 +67,7 @@ export class ChangeOutbox {
    */
   copying(operation: Operation): (() => Promise<void>) | undefined {
     const { parts, shard, clock, traffic } = this.#host;
-    if (!parts.changes.isKeeping && !this.isBeginning) return undefined;
+    if (!parts.changes.hasWatchedScopes && !this.isBeginning) return undefined;
     const next = nextChangeNumber(operation);
     if (next === nextChangeNumber(shard.tip)) return undefined;
     return () => {
@@ -93,14 +93,15 @@ export class ChangeOutbox {
    */
   catchUp(): Promise<void> | undefined {
     const { links, parts, shard } = this.#host;
-    if (links.own === META_SHARD || !parts.changes.isKeeping) return undefined;
+    if (links.own === META_SHARD || !parts.changes.hasWatchedScopes) return undefined;
     if (this.#sent >= Math.min(this.#logged, nextChangeNumber(shard.durable))) return undefined;
-    const starting = links.to(META_SHARD) === undefined ? links.whenUp(META_SHARD) : undefined;
+    const starting =
+      links.linkToken(META_SHARD) === undefined ? links.whenUp(META_SHARD) : undefined;
     return starting?.then(() => this.send()) ?? this.send();
   }
 
   /** Makes the meta shard delay incoming changes until `work` has finished. */
-  after<T>(work: Promise<T>): Promise<T> {
+  delayChangesUntil<T>(work: Promise<T>): Promise<T> {
     this.#earlier.add(work);
     return work.finally(() => this.#earlier.delete(work));
   }
@@ -155,7 +156,7 @@ export class ChangeOutbox {
       const decoded = fresh.map(([number, row]) => decodeChange(number, row));
       parts.changes.add(
         tx,
-        decoded.filter((change) => parts.changes.keeps(tx, change)),
+        decoded.filter((change) => parts.changes.storesChangesOf(tx, change)),
       );
       tx.put(collectedChangesKey(from), keyToBytes(positionOf(must(fresh.at(-1)))));
     });

@@ -16,14 +16,14 @@ test("a follower reads documents from the replicas on its node, and refuses writ
   await db.move("b", 2);
   await node.catchUp(2);
   const counted = bucket.count({});
-  assert.ok(await db.all.waits(counted), "the copies disagree");
+  assert.ok(await db.all.isPending(counted), "the copies disagree");
   await node.catchUp(0);
   assert.equal(await db.all.until(counted), 12);
 
   await db.run({ insert: "b", documents: keyedDocuments(1, 12) });
   const connect = () => Promise.reject(new CronosError("UNAVAILABLE", "It was passed on"));
   const route = { connect, address: undefined, hasRows: true, isPartial: true, refresh: () => {} };
-  const leader = { ...route, catchUp: async () => true, showAll: async () => true };
+  const leader = { ...route, catchUp: async () => true, refreshAllShards: async () => true };
   const client = await node.connect(0, { leader });
   assert.deepEqual(await db.all.until(client.pipeline("READONLY", "BUCKET.COUNT b")), ["OK", "12"]);
   await node.catchUp();

@@ -62,7 +62,7 @@ export class ReplicaDocuments {
     const isOne = found !== undefined && viewDefinitionOf(found.options) === undefined;
     const all = () => Array.from(parts.buckets.catalog.list(shard.tip), placementOf);
     return (isOne ? [found.layout] : all()).every(({ shards }) => {
-      return shards.every((each) => links.to(each) !== undefined);
+      return shards.every((each) => links.linkToken(each) !== undefined);
     });
   }
 }

@@ -68,7 +68,7 @@ export function insertDivided(
   const owners = documents.map((document) => shardOfNewDocument(layout, document) ?? free);
   const [first = free] = owners;
   if (owners.every((owner) => owner === first)) {
-    return routes.on(target, first, { name: "insert", request });
+    return routes.runOn(target, first, { name: "insert", request });
   }
   const repeats = hasScatteredIds(target.bucket) ? repeatedIds(documents) : new Map();
   if (request.isOrdered !== false || request.isAtomic === true) {
@@ -136,7 +136,7 @@ class DividedInsert {
     const target = this.#target;
     if (isOrdered && !isAtomic) return this.#inOrder();
     if (!isAtomic && repeats.size > 0) {
-      const outcomes = await this.#routes.together(target, () => [this.#inRounds(repeats)]);
+      const outcomes = await this.#routes.writeToParts(target, () => [this.#inRounds(repeats)]);
       return mergeResults(outcomes.flat());
     }
     const groups = this.#groups(0, this.#owners.length);
@@ -146,7 +146,7 @@ class DividedInsert {
     // A client's transaction continues after a duplicate key error, so a trial run finds duplicates
     // before anything is written.
     if (isAtomic) await allSettledOrThrow(this.#send(target, groups, "trial"));
-    return mergeResults(await this.#routes.together(target, () => this.#send(target, groups)));
+    return mergeResults(await this.#routes.writeToParts(target, () => this.#send(target, groups)));
   }
 
   /**
@@ -209,7 +209,7 @@ class DividedInsert {
     const owners = this.#owners;
     const { documents } = this.#request;
     const { context, namespace, bucket } = this.#target;
-    const history = this.#routes.host.parts.changes.kept(
+    const history = this.#routes.host.parts.changes.retainedHistory(
       encodeWatchedScope(namespace, bucket.name),
     );
     const isOnOne = context.transaction !== undefined || history !== undefined;

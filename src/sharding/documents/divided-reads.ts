@@ -89,7 +89,8 @@ export class DividedReads {
 
   find(target: BucketTarget, request: FindRequest): MaybePromise<DocumentCursor> {
     const [first, other] = this.shardsOf(target, request);
-    if (other === undefined) return this.#routes.on(target, must(first), { name: "find", request });
+    if (other === undefined)
+      return this.#routes.runOn(target, must(first), { name: "find", request });
     const environment = queryContext(this.#routes.host.parts, target.bucket, request);
     const { part, merge } = splitFind(request, environment);
     const call = { name: "find", request: { ...request, ...part, skip: undefined } } as const;

@@ -53,7 +53,7 @@ export class DividedWrites {
   async update(target: BucketTarget, request: UpdateRequest): Promise<UpdateResult> {
     const call = { name: "update", request } as const;
     const shards = this.#shardsOf(target, request);
-    if (!request.isMulti || shards.length === 1) return this.one(target, call, shards);
+    if (!request.isMulti || shards.length === 1) return this.writeOne(target, call, shards);
     const all = await this.#onAll(target, shards, withoutUpsert(call));
     const matched = sumOf(all, (each) => each.matched);
     if (matched === 0 && this.#upsertNeedsTransaction(target, request)) {
@@ -67,7 +67,7 @@ export class DividedWrites {
   async delete(target: BucketTarget, request: DeleteRequest): Promise<DeleteResult> {
     const call = { name: "delete", request } as const;
     const shards = this.#shardsOf(target, request);
-    if (!request.isMulti || shards.length === 1) return this.one(target, call, shards);
+    if (!request.isMulti || shards.length === 1) return this.writeOne(target, call, shards);
     const all = await this.#onAll(target, shards, call);
     return { deletedIds: all.flatMap((each) => each.deletedIds) };
   }
@@ -76,7 +76,7 @@ export class DividedWrites {
    * Writes one document. If the filter allows several shards, it finds the first match among them,
    * and then writes on the shard of that match.
    */
-  async one<Name extends SingleName>(
+  async writeOne<Name extends SingleName>(
     target: BucketTarget,
     call: BucketPartCall<Name>,
     shards = this.#shardsOf(target, call.request),
@@ -106,7 +106,7 @@ export class DividedWrites {
       if (done !== undefined) return routes.send(target, done, call);
       checkInterrupt();
       if (found === undefined && this.#upsertNeedsTransaction(target, request)) {
-        return this.#transact(target, (inside) => this.one(inside, call, shards));
+        return this.#transact(target, (inside) => this.writeOne(inside, call, shards));
       }
       if (found === undefined) return this.#upsert(target, shards, call);
       const owner = shardOfDocument(placementOf(target.bucket), found);
@@ -227,7 +227,7 @@ export class DividedWrites {
       return result;
     };
     if (context.transaction === undefined) return transactWithRetries(routes.host, context, move);
-    return routes.orEnd(context, () => move(context));
+    return routes.abortIfPartial(context, () => move(context));
   }
 
   #onAll<Name extends ManyName>(
@@ -239,7 +239,9 @@ export class DividedWrites {
     if (needsSnapshots(routes, target)) {
       return new IdListWrite(routes, target, { shards, call }).run();
     }
-    return routes.together(target, () => shards.map((shard) => routes.send(target, shard, call)));
+    return routes.writeToParts(target, () =>
+      shards.map((shard) => routes.send(target, shard, call)),
+    );
   }
 
   #shardsOf(target: BucketTarget, request: SingleWriteRequest): readonly number[] {

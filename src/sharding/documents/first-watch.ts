@@ -61,7 +61,7 @@ export class FirstWatch {
     if (earlier !== undefined) {
       return earlier.then(() => this.begin(scope) ?? nextChangeNumber(shard.tip));
     }
-    if (parts.changes.kept(scope) !== undefined || !catalog.wasSent) return undefined;
+    if (parts.changes.retainedHistory(scope) !== undefined || !catalog.wasSent) return undefined;
     const begun = this.#begin(scope).finally(() => this.#begun.delete(scope));
     this.#begun.set(scope, begun);
     return begun;
@@ -71,7 +71,7 @@ export class FirstWatch {
     const { links, routes, shard, parts } = this.#host;
     const all = new Set([...routes.map.shards, ...links.others]);
     const shards = [...all].filter((each) => each !== META_SHARD);
-    const first = await this.#outbox.after(this.#store(scope, shards));
+    const first = await this.#outbox.delayChangesUntil(this.#store(scope, shards));
     const confirmed = shards.map((each) => this.#service.call(each, "confirm", scope));
     if ((await this.#replies(confirmed)) === undefined) {
       this.#write((tx) => parts.changes.forgetPast(tx, scope));

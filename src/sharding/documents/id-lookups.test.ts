@@ -26,9 +26,9 @@ test("an insert waits until another shard's insert or delete of the _id is durab
   ] as const;
   for (const [write, code] of cases) {
     const sync = db.holdSyncs(2);
-    assert.ok(await db.all.waits(db.send(write)));
+    assert.ok(await db.all.isPending(db.send(write)));
     const inserted = db.send(insertOn(1));
-    assert.ok(await db.all.waits(inserted));
+    assert.ok(await db.all.isPending(inserted));
     sync();
     assert.equal(errorCodeOf(await db.all.until(inserted)), code);
   }

@@ -128,7 +128,7 @@ export class IdLookups {
     const { address, bucketId, rows } = lookup;
     const transaction = branches.transactionAt(address);
     const reservations = this.reservationsOf(transaction);
-    if (parts.changes.isKeeping) {
+    if (parts.changes.hasWatchedScopes) {
       // Earlier changes of these documents must be in the change log before the transaction's.
       await transaction.pending?.settled;
       await this.#outbox.catchUp();

@@ -24,7 +24,7 @@ test("a multi-document write follows a document that changes its shard while the
     const transaction = db.transaction(shard);
     await transaction.ask(updateCommand({ _id: 0 }, { $set: { k: shardKeyValueFor(shard) } }));
     const written = db.send(write);
-    assert.ok(await db.all.waits(written));
+    assert.ok(await db.all.isPending(written));
     await transaction.commit();
     assert.equal((await db.all.until(written))["n"], 9);
   }

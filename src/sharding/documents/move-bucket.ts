@@ -155,7 +155,7 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
   }
 
   settle(): Promise<void> {
-    for (const shard of this.#shards) this.#host.copies.tell(shard, "end");
+    for (const shard of this.#shards) this.#host.copies.notify(shard, "end");
     return cancelBucketMoves(this.#host);
   }
 

@@ -53,7 +53,7 @@ export function runOnBucketPart(
 ): MaybePromise<unknown> {
   const { context, bucket } = part;
   if (!hasScatteredIds(bucket) || !mayAddIds(call)) return runInMode(host, context, call);
-  return must(host.uniqueIds).checking(part, (newIds) => {
+  return must(host.uniqueIds).withIdCheck(part, (newIds) => {
     const request = { ...call.request, newIds };
     const asked = "documents" in request ? newIds.expect(request.documents) : undefined;
     const run = () => runInMode(host, context, { ...call, request });

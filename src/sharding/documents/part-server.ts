@@ -122,29 +122,29 @@ export class BucketPartServer {
     const { links } = this.#host;
     const service = this.#service;
     const { interruptions } = context;
-    const link = links.to(shard);
+    const link = links.linkToken(shard);
     const id = ++this.#lastId;
     const isOwn = shard === links.own;
     let isInterrupted = false;
     const interrupt = (): void => {
       isInterrupted = true;
-      service.tell(shard, "interrupt", id);
+      service.notify(shard, "interrupt", id);
     };
     const sent = isOwn
       ? this.#serve(shard, id, call)
       : service.call(shard, "run", id, toWire(call));
-    const answer = await interruptions.elsewhere(sent, interrupt);
+    const answer = await interruptions.trackRemote(sent, interrupt);
     const result = isOwn ? answer : decodeWireReply(answer);
     if (!hasCursor(call)) return result as DocumentResultOf<Name>;
     const { unseenSince } = result as RemoteCursorBatch;
     if (unseenSince !== undefined) recordUnseenChangeTime(context, unseenSince);
     const cursor: DocumentCursor = new RemoteCursor(result as RemoteCursorBatch, {
       more: async () => {
-        if (links.to(shard) !== link) throw cursorLost(shard);
+        if (links.linkToken(shard) !== link) throw cursorLost(shard);
         const batch = service.call(shard, "more", id);
-        return decodeWireReply(await interruptions.elsewhere(batch, interrupt));
+        return decodeWireReply(await interruptions.trackRemote(batch, interrupt));
       },
-      close: () => service.tell(shard, "close", id),
+      close: () => service.notify(shard, "close", id),
     });
     if (!isInterrupted || call.mode !== undefined) return cursor as DocumentResultOf<Name>;
     // The shard finished before the interrupt arrived. Fail anyway, because the remaining stages
@@ -156,7 +156,7 @@ export class BucketPartServer {
   async #serve(from: number, id: number, call: AddressedCall): Promise<unknown> {
     const { links, traffic } = this.#host;
     const isWrite = isWriteCall(call.name) || call.mode === "merge";
-    const link = links.to(from);
+    const link = links.linkToken(from);
     const base = this.#contextOf(from, call, isWrite);
     const room = isWrite ? base.room() : whenChangesVisible(this.#host, base, call.request.bucket);
     if (room !== undefined) await room;
@@ -168,10 +168,10 @@ export class BucketPartServer {
     let hasOpenedCursor = false;
     try {
       const running = this.#interruptible(from, id, () => this.#run(from, context, call));
-      if (isWrite && call.bucketId !== undefined) traffic.writing(call.request.bucket, running);
+      if (isWrite && call.bucketId !== undefined) traffic.trackWrite(call.request.bucket, running);
       const result = running instanceof Promise ? await running : running;
       if (!hasCursor(call)) return result;
-      if (links.to(from) !== link) {
+      if (links.linkToken(from) !== link) {
         (result as DocumentCursor).close();
         throw cursorLost(links.own);
       }
@@ -289,7 +289,9 @@ export function whenChangesVisible(
   bucket: string,
 ): Promise<void> | undefined {
   if (announced === undefined || context.transaction !== undefined) return undefined;
-  return parts.changes.kept(encodeWatchedScope(context.namespaceName, bucket)) && announced;
+  return (
+    parts.changes.retainedHistory(encodeWatchedScope(context.namespaceName, bucket)) && announced
+  );
 }
 
 function hasCursor({ name }: BucketPartCall): boolean {

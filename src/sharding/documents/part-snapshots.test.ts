@@ -31,7 +31,9 @@ test("a read that waits for a shard sees a moving or replaced document once", as
     await db.run({ delete: "b", deletes: [{ q: {}, limit: 0 }] });
     await db.run(insertOn(2));
     const { links } = db.all.shards(0);
-    const late = new Promise<void>((resolve) => must(db.all.lives[0]).clock.after(waitMs, resolve));
+    const late = new Promise<void>((resolve) =>
+      must(db.all.processes[0]).clock.after(waitMs, resolve),
+    );
     const slow = t.mock.method(links, "whenUp", (to: number) => (to === 1 ? late : undefined));
     const read = db.send({ find: "b" });
     await db.all.time.advance(20);

@@ -74,11 +74,11 @@ export class PartSnapshots {
   /** The caller must have waited for the prepared transactions that write to the bucket. */
   async take(reader: number, bucketId: number, { id, pins }: SnapshotRequest): Promise<void> {
     const { shard, clock, parts, links } = this.#host;
-    const link = links.to(reader);
+    const link = links.linkToken(reader);
     const pin = pins === true ? this.#pin(bucketId) : undefined;
     try {
       await pin?.granted;
-      if (link === undefined || links.to(reader) !== link) throw snapshotLost();
+      if (link === undefined || links.linkToken(reader) !== link) throw snapshotLost();
       assert(!this.#unused.has(id), "A read must take one snapshot on a shard");
       this.#unused.set(id, {
         view: shard.snapshot(),
@@ -110,7 +110,7 @@ export class PartSnapshots {
   /** Asks the shards to drop the snapshots of a failed read. Runs in the reader's process. */
   dropOn(shards: readonly number[], id: string): void {
     for (const shard of shards) {
-      if (!this.#host.links.lacks(shard, SERVICE)) this.#service.tell(shard, "drop", id);
+      if (!this.#host.links.lacksService(shard, SERVICE)) this.#service.notify(shard, "drop", id);
     }
   }
 

@@ -53,10 +53,10 @@ export function routedDocumentCalls(
     update: routed("update", writes.update.bind(writes)),
     delete: routed("delete", writes.delete.bind(writes)),
     findAndModify: routed("findAndModify", (target, request) => {
-      return writes.one(target, { name: "findAndModify", request });
+      return writes.writeOne(target, { name: "findAndModify", request });
     }),
     fillIndexes: routed("fillIndexes", async (target, request) => {
-      await routes.together(target, () => reads.scatter(target, "fillIndexes", request));
+      await routes.writeToParts(target, () => reads.scatter(target, "fillIndexes", request));
     }),
     aggregate: (context, request) => routePipeline({ routes, reads, calls }, context, request),
     distinctResults: (context, request) => {

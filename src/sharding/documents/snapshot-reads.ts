@@ -56,7 +56,7 @@ export function readPartsConsistently<Name extends DocumentCallName>(
     }
   };
   const results = interruptions.claiming(() => interruptions.during(run));
-  return target.context.interruptions.elsewhere(results, () => interruptions.interrupt());
+  return target.context.interruptions.trackRemote(results, () => interruptions.interrupt());
 }
 
 /**

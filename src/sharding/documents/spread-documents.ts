@@ -98,12 +98,12 @@ export class ShardedDocuments implements DocumentRouter {
     documents.routeThrough(this);
     if (links.own !== META_SHARD) return;
     this.placer = new BucketPlacer({ ...host, copies });
-    parts.changes.isSpread = (scope) => this.#hasPlacedBucket(scope);
+    parts.changes.isSharded = (scope) => this.#hasPlacedBucket(scope);
     host.loadBalancer.register(this.#loads);
   }
 
   /** Whether commands on documents may need other shards than the meta shard. */
-  get hasAway(): boolean {
+  get hasRemoteBuckets(): boolean {
     return this.#host.catalog.hasRemoteBuckets;
   }
 
@@ -148,7 +148,7 @@ export class ShardedDocuments implements DocumentRouter {
       const isHere = isFree && isOnlyOnShard(bucket, links.own);
       if (isHere) return context.atomically(() => expectSync(work(context)));
       if (context.transaction === undefined) return transactWithRetries(this.#host, context, work);
-      return this.#routes.orEnd(context, () => work(context));
+      return this.#routes.abortIfPartial(context, () => work(context));
     });
   }
 
@@ -166,7 +166,7 @@ export class ShardedDocuments implements DocumentRouter {
   }
 
   transactionsOf(session: Session): TransactionControl {
-    return this.hasAway ? coordinatedTransaction(this.#host, session) : session;
+    return this.hasRemoteBuckets ? coordinatedTransaction(this.#host, session) : session;
   }
 
   creating<T>(context: CallContext, name: string, create: () => T): T {
@@ -206,7 +206,7 @@ export class ShardedDocuments implements DocumentRouter {
     this.#lookups.noteDeleted(rows);
   }
 
-  async cursorsElsewhere(): Promise<number> {
+  async countRemoteCursors(): Promise<number> {
     const { links, catalog, clock } = this.#host;
     const asked = (catalog.wasSent ? links.others : []).map((other) => {
       return awaitWithTimeout(

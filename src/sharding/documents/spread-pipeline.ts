@@ -92,12 +92,12 @@ export function routePipeline(
     const target = routes.find(context, request.bucket);
     if (target !== undefined && named.length === 0 && !viewDefinitionOf(target.bucket.settings)) {
       const [shard, other] = placementOf(target.bucket).shards;
-      if (other === undefined) return routes.on(target, must(shard), call);
+      if (other === undefined) return routes.runOn(target, must(shard), call);
     } else if (links.own !== META_SHARD) return routes.onMeta(context, call);
     else if (!catalog.hasRemoteBuckets || !usesOtherShards(routes.host, context, request)) {
       const written = named.find(({ isWritten }) => isWritten);
       const result = calls.aggregate(context, request);
-      return written === undefined ? result : traffic.writing(written.bucket, result);
+      return written === undefined ? result : traffic.trackWrite(written.bucket, result);
     }
     if (context.isAtomic) throw bucketMovedError(request.bucket);
     return new CrossShardPipeline(host, context, request).run();
@@ -266,7 +266,7 @@ class CrossShardPipeline implements PipelineSources {
       for (const each of documents)
         pushToMapList(shares, shardOfNewDocument(layout, each) ?? any, each);
       const send = () => [...shares].map(([to, share]) => routes.send(target, to, callFor(share)));
-      return must((await routes.together(target, send))[0]);
+      return must((await routes.writeToParts(target, send))[0]);
     });
   }
 }

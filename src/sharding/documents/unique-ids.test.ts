@@ -114,7 +114,7 @@ test("a transaction with snapshot isolation locks a new _id on all shards", asyn
     const rival = await db.transaction(10 + _id).ask(insert(on(2, _id)));
     assert.equal(errorCodeOf(rival), WriteConflict);
     const outside = db.send(insert(on(0, _id)));
-    assert.ok(await db.all.waits(outside));
+    assert.ok(await db.all.isPending(outside));
     await holder[end]();
     assert.equal(errorCodeOf(await db.all.until(outside)), code);
   }

@@ -85,11 +85,11 @@ export class UniqueIds {
   /** Returns false during a rolling upgrade, while a shard of the bucket runs release 0.2.0. */
   isSupported(bucket: Bucket): boolean {
     const { links } = this.#parts.host;
-    return !placementOf(bucket).shards.some((shard) => links.lacks(shard, SERVICE));
+    return !placementOf(bucket).shards.some((shard) => links.lacksService(shard, SERVICE));
   }
 
   /** Runs a call that passes each new document to `ids`. */
-  checking<T>(
+  withIdCheck<T>(
     call: InsertContext,
     run: (ids: IdUniquenessCheck) => MaybePromise<T>,
   ): MaybePromise<T> {
@@ -189,8 +189,8 @@ class IdCheck implements IdUniquenessCheck {
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       // Wait only if the link is down. A leader that is handing over its shard waits for this
       // write, and still replies until then.
-      if (host.links.to(shard) === undefined) await host.links.whenUp(shard);
-      if (host.links.lacks(shard, SERVICE)) return [];
+      if (host.links.linkToken(shard) === undefined) await host.links.whenUp(shard);
+      if (host.links.lacksService(shard, SERVICE)) return [];
       try {
         return await service.call(shard, "find", rows);
       } catch (error) {
@@ -208,8 +208,8 @@ class IdCheck implements IdUniquenessCheck {
       context.throwIfEnded();
       lookups.announceArrival(address, bucket.id);
       await host.branches.service.call(address.process, "enlist", address, shard, false);
-      if (host.links.to(shard) === undefined) await host.links.whenUp(shard);
-      if (host.links.lacks(shard, SERVICE)) return [];
+      if (host.links.linkToken(shard) === undefined) await host.links.whenUp(shard);
+      if (host.links.lacksService(shard, SERVICE)) return [];
       const answer = await service.call(shard, "findInTransaction", lookup);
       const { taken, changes } = fromWire(answer) as TransactionLookupReply;
       if (changes.length > 0) {

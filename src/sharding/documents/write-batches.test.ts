@@ -14,7 +14,7 @@ for (const layout of [1, "_id"]) {
     const answer = db.send({ delete: "b", deletes }, 2);
     await db.all.until(sleep(db.all.time, 100), 1);
     assert.deepEqual(db.stored(), [0, 0, 0]);
-    assert.ok(await db.all.waits(answer));
+    assert.ok(await db.all.isPending(answer));
     release();
     assert.equal((await db.all.until(answer))["n"], 12);
   });

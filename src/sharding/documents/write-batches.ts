@@ -92,7 +92,7 @@ export class WriteBatches {
    * changes are watched, so that change streams keep the batch's order. `shard` itself is synced if
    * its leader is about to change.
    */
-  turnTo(batch: StatementBatch, shard: number): Promise<void> | undefined {
+  switchTo(batch: StatementBatch, shard: number): Promise<void> | undefined {
     const { parts, links } = this.#host;
     const { lastShard = shard } = batch;
     const syncOn = (each: number, isLast: boolean): void => {
@@ -100,7 +100,7 @@ export class WriteBatches {
       batch.synced = Promise.resolve(batch.synced).then(sync);
     };
     batch.lastShard = shard;
-    if (lastShard !== shard && parts.changes.isKeeping) syncOn(lastShard, false);
+    if (lastShard !== shard && parts.changes.hasWatchedScopes) syncOn(lastShard, false);
     if (links.whenUp(shard) !== undefined) syncOn(shard, true);
     return batch.synced;
   }
@@ -110,7 +110,7 @@ export class WriteBatches {
    * because earlier statements may have been lost.
    */
   use(batch: StatementBatch, shard: number): void {
-    const link = this.#host.links.to(shard);
+    const link = this.#host.links.linkToken(shard);
     if (link !== (batch.links.get(shard) ?? link)) throw lostResponseError();
     if (link !== undefined) batch.links.set(shard, link);
   }
@@ -127,7 +127,7 @@ export class WriteBatches {
   async #sync(batch: StatementBatch, shard: number, isLast = false): Promise<void> {
     this.use(batch, shard);
     if (isLast) batch.links.delete(shard);
-    await this.#host.traffic.writing("", this.#service.call(shard, "sync", batch.id, isLast));
+    await this.#host.traffic.trackWrite("", this.#service.call(shard, "sync", batch.id, isLast));
   }
 
   #endLater(context: CallContext, ended: Promise<unknown>): void {

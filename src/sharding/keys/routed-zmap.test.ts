@@ -33,7 +33,7 @@ test("a watch ends with a change, with its signal, and when its map moves", asyn
   const changed = zmap.watch("a");
   const moved = (await connectToNamespace(all, "m3", 1)).call("ZWATCH b");
   const stopped = zmap.watch("c", { signal: stop.signal });
-  assert.ok(await all.waits(Promise.race([changed, moved, stopped])));
+  assert.ok(await all.isPending(Promise.race([changed, moved, stopped])));
   stop.abort(new Error("Enough"));
   await assert.rejects(stopped, /Enough/);
   await zmap.set("a", "1");

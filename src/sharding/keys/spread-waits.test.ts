@@ -9,7 +9,7 @@ async function block(all: SimulatedShards, ...commands: readonly string[]) {
   for (const [n, client] of clients.entries()) {
     replies.push(client.call(commands[n] as string).then(String));
     await all.time.advance(5);
-    assert.equal(await all.waits(Promise.race(replies)), true);
+    assert.equal(await all.isPending(Promise.race(replies)), true);
   }
   return { clients, replies, answers: () => all.until(Promise.all(replies)) };
 }
@@ -94,7 +94,7 @@ test("CLIENT UNBLOCK and the removal of the namespace end a wait over shards", a
   for (const [command, error] of cases) {
     const answer = client.call(`BLPOP ${b} ${c} 0`);
     await all.time.advance(5);
-    assert.equal(await all.waits(answer), true);
+    assert.equal(await all.isPending(answer), true);
     await other.call(command);
     assert.match(String(await all.until(answer)), error);
   }

@@ -154,7 +154,7 @@ export class CrossShardWaits {
     for (const key of keys) pushToMapList(wait.watched, ownerOf(key), key);
     for (const shard of new Set([...wait.watched.keys(), ...before.keys()])) {
       if (JSON.stringify(before.get(shard)) === JSON.stringify(wait.watched.get(shard))) continue;
-      if (before.has(shard)) this.#service.tell(shard, "unwatch", wait.id);
+      if (before.has(shard)) this.#service.notify(shard, "unwatch", wait.id);
       this.#sendWatcher(wait, shard);
     }
   }
@@ -162,7 +162,7 @@ export class CrossShardWaits {
   #sendWatcher(wait: Wait, shard: number): void {
     const keys = wait.watched.get(shard);
     const { links, clock } = this.#host;
-    const link = links.to(shard);
+    const link = links.linkToken(shard);
     if (keys === undefined || link === undefined || !this.#waits.has(wait.id)) return;
     const {
       request: { type, noticesRemoval = false },
@@ -174,7 +174,7 @@ export class CrossShardWaits {
       await wait.attempts;
       if (isCronosError(error, "NOT_FOUND") && !wait.isCommitting) this.#end(wait).reject(error);
       await sleep(clock, RETRY_MS);
-      if (links.to(shard) === link && !links.isClosed) this.#sendWatcher(wait, shard);
+      if (links.linkToken(shard) === link && !links.isClosed) this.#sendWatcher(wait, shard);
     });
   }
 
@@ -200,11 +200,11 @@ export class CrossShardWaits {
     wait.offers.delete(key);
     if (!this.#waits.has(wait.id)) return;
     try {
-      const result = await routes.pass(() => this.#attempt(wait, key));
+      const result = await routes.runRouted(() => this.#attempt(wait, key));
       if (result !== undefined) this.#end(wait).resolve(result);
     } catch (error) {
       if (wasNotRun(error) && !links.isClosed) {
-        clock.after(RETRY_MS, () => this.#service.tell(links.own, "offer", wait.id, key));
+        clock.after(RETRY_MS, () => this.#service.notify(links.own, "offer", wait.id, key));
       } else if (error !== cancelled) this.#end(wait).reject(error);
     }
     wait.isCommitting = false;
@@ -220,7 +220,7 @@ export class CrossShardWaits {
     const { session, request } = wait;
     const coordinator = new Coordinator(this.#host, this.#host.openSession());
     const earlier = request.keys.slice(0, request.keys.indexOf(offered)).filter((key) => {
-      return this.#host.links.to(coordinator.ownerOf(key)) !== undefined;
+      return this.#host.links.linkToken(coordinator.ownerOf(key)) !== undefined;
     });
     const keys = [...earlier, offered, ...wait.otherKeys];
     const plan = (): LockPlan => {
@@ -252,7 +252,7 @@ export class CrossShardWaits {
   #end(wait: Wait): Wait {
     if (!this.#waits.delete(wait.id)) return wait;
     wait.local?.cancel();
-    for (const shard of wait.watched.keys()) this.#service.tell(shard, "unwatch", wait.id);
+    for (const shard of wait.watched.keys()) this.#service.notify(shard, "unwatch", wait.id);
     return wait;
   }
 }

@@ -197,7 +197,7 @@ export class CrossShardWork {
     });
     const usesOtherData = found.usesMeta || found.topics !== undefined || found.maps.size > 0;
     const knowsWriters = isLast && !usesOtherData && !found.usesAllKeys;
-    const left = knowsWriters && byShard.size === 1 ? [coordinator.keepOnly(byShard)] : [];
+    const left = knowsWriters && byShard.size === 1 ? [coordinator.releaseReaders(byShard)] : [];
     await allSettledOrThrow([sent, ...left]);
   }
 

@@ -80,7 +80,7 @@ export class BackgroundTasks {
     else {
       const problem = `${name} has failed and is retried: ${message}`;
       this.#problems.set(task, problem);
-      this.#warnings.tell(name, problem);
+      this.#warnings.warn(name, problem);
     }
     return sleep(clock, RETRY_MS);
   }

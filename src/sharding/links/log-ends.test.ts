@@ -20,7 +20,7 @@ async function setBack(t: TestContext, between: (all: SimulatedShards) => Promis
 }
 
 const ways = {
-  "an orderly stop": (all: SimulatedShards) => all.shards(1).tellEnd(),
+  "an orderly stop": (all: SimulatedShards) => all.shards(1).reportLogEnd(),
   "a restart": (all: SimulatedShards) => all.restart(1),
 };
 
@@ -43,7 +43,7 @@ test("an outdated meta shard does not delete namespaces on the other shards", as
   const copy = await all.copyOf(0);
   const commands = ["NAMESPACE USE n", `GET ${all.keyOn(1)}`];
   await all.connect(0).pipeline("NAMESPACE CREATE n", "NAMESPACE USE n", `SET ${all.keyOn(1)} 1`);
-  await all.until(all.shards(0).tellEnd());
+  await all.until(all.shards(0).reportLogEnd());
   for (const shard of [0, 1]) all.kill(shard);
   all.storages[0] = copy;
   await all.until(all.open(0));
@@ -59,7 +59,7 @@ test("a new shard that reuses a removed shard's number is not taken for an older
   const all = await SimulatedShards.start(t, { count: 3 });
   for (let n = 0; n < 30; n++) await all.connect(2).call(`INCR ${all.keyOn(2)}`);
   await all.spreadOver(2);
-  await all.until(all.shards(2).tellEnd());
+  await all.until(all.shards(2).reportLogEnd());
   all.kill(2);
   all.storages[2] = all.newStorage();
   await all.restart(2);
@@ -73,7 +73,7 @@ test("a shard that loses unsynced writes in a power loss is not taken for an old
   const all = await SimulatedShards.start(t, { count: 2, settings });
   for (let round = 0; round < 4; round++) {
     await all.connect(1).call(`INCR ${all.keyOn(1)}`);
-    await all.until(round % 2 === 0 ? all.shards(1).tellEnd() : all.restart(1));
+    await all.until(round % 2 === 0 ? all.shards(1).reportLogEnd() : all.restart(1));
     await all.restart(1, "power loss");
   }
 });
@@ -84,7 +84,7 @@ test("meeting a shard of another database does not make the right shard look out
   await other.time.advance(1_000);
   for (let n = 0; n < 30; n++)
     await other.connect(0).call(["MSET", ...other.keys().flatMap((key) => [key, "1"])]);
-  for (const shard of [0, 1]) await other.until(other.shards(shard).tellEnd());
+  for (const shard of [0, 1]) await other.until(other.shards(shard).reportLogEnd());
   all.kill(1);
   const [storage] = all.storages.splice(1, 1, await other.copyOf(1));
   await assert.rejects(all.until(all.open(1)), /does not belong/);

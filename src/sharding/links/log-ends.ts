@@ -73,7 +73,7 @@ export class LogEndGuard implements LinkHandshake {
     this.#service = own.links.offer<Calls>("ends", {
       ended: (from, end) => this.#store(logEndKind + keyU8(from), end),
     });
-    own.links.doorman = this;
+    own.links.handshake = this;
   }
 
   /**
@@ -91,7 +91,7 @@ export class LogEndGuard implements LinkHandshake {
    * Reports the log's end to the other shards at a clean shutdown. Failures are ignored, because
    * the next start reports it again.
    */
-  async tellEnd(): Promise<void> {
+  async reportEnd(): Promise<void> {
     const { links, clock } = this.#own;
     await this.sync();
     const calls = links.others.map(async (other) => {

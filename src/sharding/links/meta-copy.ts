@@ -90,7 +90,7 @@ export class MetaCopy {
    * The error with which this process refuses all clients while its copy of the rows may be out of
    * date.
    */
-  behind: CronosError | undefined;
+  outdatedError: CronosError | undefined;
   readonly #own: LocalShard;
   readonly #parts: MetaCopyParts;
   readonly #service: LinkService<Calls>;
@@ -116,7 +116,7 @@ export class MetaCopy {
     own.routes.onChange(() => void (own.routes.map.isMoving || this.#purgeMapsSoon()));
     if (links.own === META_SHARD) this.#lead();
     else {
-      users.denials.onEntry((entry) => this.#service.tell(META_SHARD, "denied", entry));
+      users.denials.onEntry((entry) => this.#service.notify(META_SHARD, "denied", entry));
       // A rebuild means that writes were rolled back, possibly including copied rows.
       shard.attach({ rebuild: () => this.#fallBehind(shard.cause) });
     }
@@ -146,11 +146,11 @@ export class MetaCopy {
     for (const [key, value] of rowsIn(shard.tip)) this.#rows.set(key, Buffer.from(value));
     links.onUp((other) => {
       const database = must(databaseId(shard.tip));
-      this.#service.tell(other, "all", database, [...this.#rows], users.givenDefault);
+      this.#service.notify(other, "all", database, [...this.#rows], users.givenDefault);
     });
     users.onChange(({ account }) => {
       if (account !== users.default) return;
-      for (const other of links.others) this.#service.tell(other, "given", users.givenDefault);
+      for (const other of links.others) this.#service.notify(other, "given", users.givenDefault);
     });
     this.#purgeMapsSoon();
     this.#settle();
@@ -190,10 +190,10 @@ export class MetaCopy {
     }
     if (known === undefined) changes.set(identityKey, jsonValue(identity));
     this.#parts.users.follow(given);
-    this.behind = undefined;
+    this.outdatedError = undefined;
     this.#receive([...changes]);
     this.#purgeSoon();
-    this.#settle(this.behind);
+    this.#settle(this.outdatedError);
   }
 
   #receive(changes: readonly Change[]): void {
@@ -228,23 +228,23 @@ export class MetaCopy {
   #refuse(state: string): void {
     const text = `Directory shards/${this.#own.links.own} ${state}`;
     const way = "use directories of the same database, or restore a backup";
-    this.behind = new CronosError("CORRUPTION", `${text}: ${way}`);
-    this.#settle(this.behind);
+    this.outdatedError = new CronosError("CORRUPTION", `${text}: ${way}`);
+    this.#settle(this.outdatedError);
   }
 
   #fallBehind(cause: unknown): void {
     const { links, clock } = this.#own;
     const reason = cause === undefined ? "" : `: ${toCronosError(cause).message}`;
     const text = `Shard ${links.own} cannot store the newest users and namespaces${reason}`;
-    const isNew = this.behind === undefined;
-    this.behind = notRunError(text);
+    const isNew = this.outdatedError === undefined;
+    this.outdatedError = notRunError(text);
     if (isNew) clock.after(1_000, () => links.drop(META_SHARD));
   }
 
   #purgeMapsSoon(): void {
     void this.#own.tasks.retryUntilDone(
       "Purging ordered maps",
-      async () => this.behind ?? dropPurgedMaps(this.#own),
+      async () => this.outdatedError ?? dropPurgedMaps(this.#own),
     );
   }
 
@@ -264,7 +264,7 @@ export class MetaCopy {
           // Keep ids from `nextId` on: a transaction can write keys of a new namespace before the
           // namespace's row arrives.
           if (id === globalNamespaceId || id >= nextId || known.has(id)) continue;
-          if (this.behind !== undefined) return;
+          if (this.outdatedError !== undefined) return;
           removeAllKeys(tx, space);
         }
       });

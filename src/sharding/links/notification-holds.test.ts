@@ -12,7 +12,7 @@ type Commands = readonly (string | readonly string[])[];
 function stall(t: TestContext, all: SimulatedShards, shard: number): () => void {
   let resume = (): void => {};
   const resumed = new Promise<void>((resolve) => (resume = resolve));
-  const { mock } = t.mock.method(must(all.storages[shard]).disk, "passTurns", () => resumed);
+  const { mock } = t.mock.method(must(all.storages[shard]).disk, "yieldMicrotasks", () => resumed);
   return () => {
     mock.restore();
     resume();

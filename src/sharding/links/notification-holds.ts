@@ -131,7 +131,7 @@ export class NotificationHolds {
   }
 
   #ask(shard: number, call: () => Promise<void>): Promise<void> | undefined {
-    const link = this.#own.links.to(shard);
+    const link = this.#own.links.linkToken(shard);
     if (link === undefined || this.#unsupported.has(link)) return undefined;
     return call().catch(() => void this.#unsupported.add(link));
   }

@@ -12,7 +12,7 @@ test("executeWithoutQuotas() still bypasses quotas after it has waited for a loc
   const { shard } = engine.shardParts;
   const locks = new KeyLocks();
   const row = "Z\0\0\0\0k";
-  shard.spread = { check: (each) => locks.check(each), copying: () => undefined };
+  shard.crossShard = { check: (each) => locks.check(each), copying: () => undefined };
   shard.guard = () => assert.fail("Full");
   const lock = locks.take({ names: undefined, isWrite: false });
   const done = executeWithoutQuotas(shard, (tx) => tx.put(row, Buffer.from("v")));

@@ -58,7 +58,7 @@ export async function executeWithoutQuotas<T>(
   shard: Shard,
   operation: (tx: Transaction) => T,
 ): Promise<T> {
-  await shard.room();
+  await shard.backpressure();
   const run = async (): Promise<T> => {
     const result = withoutQuotas(shard, () => shard.run(operation));
     await shard.tipDurable();

@@ -5,12 +5,12 @@ import { CronosError } from "../../base/errors.ts";
 
 test("ShardVerifier reads each shard to its end, and reports which shard is corrupt", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const { readBack } = all.shards(0);
+  const { verifier: readBack } = all.shards(0);
   const { shard } = all.engine(2).shardParts;
   await shard.execute((tx) => {
     for (let n = 0; n < 20; n++) tx.put(`~${n}`, Buffer.alloc(500_000));
   });
-  const read = (goesOn = () => true) => all.until(readBack.others(goesOn));
+  const read = (goesOn = () => true) => all.until(readBack.verifyOthers(goesOn));
   assert.deepEqual([await read(), await read(() => false)], [true, false]);
   const view = shard.current;
   const range = view.range.bind(view);

@@ -28,7 +28,7 @@ export class ShardVerifier {
    * Verifies all shards other than the meta shard, on which it runs. Returns false if `goesOn`
    * stopped it early. Rejects with CORRUPTION, or with UNAVAILABLE if a shard is down.
    */
-  async others(goesOn: () => boolean): Promise<boolean> {
+  async verifyOthers(goesOn: () => boolean): Promise<boolean> {
     const { links, shard: meta } = this.#own;
     for (let shard = META_SHARD + 1; shard < storedShardCount(meta.tip); shard++) {
       for (let from: Key | undefined = ""; from !== undefined;) {

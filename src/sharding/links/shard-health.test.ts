@@ -9,7 +9,7 @@ test("the meta shard reports a shard that is frozen, down or unwritable", async 
     return all.shards(0).health.problem ?? "well";
   };
   assert.equal(await after(2_000), "well");
-  all.lives[1]?.clock.pause();
+  all.processes[1]?.clock.pause();
   assert.deepEqual([await after(4_000), await after(3_000)], ["well", "Shard 1 does not answer"]);
   all.kill(1);
   assert.equal(await after(100), "Shard 1 is not running");

@@ -34,7 +34,7 @@ export class ShardHealth {
   get problem(): string | undefined {
     const { routes, links, clock } = this.#own;
     for (const shard of routes.map.shards.filter((each) => each !== META_SHARD)) {
-      if (links.to(shard) === undefined) return `Shard ${shard} is not running`;
+      if (links.linkToken(shard) === undefined) return `Shard ${shard} is not running`;
       const silentMs = clock.monotonic() - (this.#askedAt.get(shard) ?? Infinity);
       if (silentMs > SILENT_MS_MAX) return `Shard ${shard} does not answer`;
       const answer = this.#replies.get(shard);

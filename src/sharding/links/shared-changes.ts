@@ -31,7 +31,7 @@ export class SharedKeyTracking implements RemoteTrackers {
       tracks: (from, isOn) => void (isOn ? this.#tracked.add(from) : this.#tracked.delete(from)),
       changed: (_from, change, client) => {
         const own = client === undefined ? undefined : branches.find(links.own, client);
-        tracking.hear({ ...change, by: own?.session.keysContext ?? this });
+        tracking.notifyLocal({ ...change, by: own?.session.keysContext ?? this });
       },
       allChanged: () => tracking.allChanged(),
     });
@@ -50,18 +50,18 @@ export class SharedKeyTracking implements RemoteTrackers {
 
   toggled(): void {
     const isOn = this.#tracking.trackerCount > 0;
-    for (const other of this.#links.others) this.#service.tell(other, "tracks", isOn);
+    for (const other of this.#links.others) this.#service.notify(other, "tracks", isOn);
   }
 
   changed({ by, ...change }: ChangedKey): void {
     const [process, client] = this.#branches.clientOf(by) ?? [];
     for (const other of this.#tracked) {
-      this.#service.tell(other, "changed", change, other === process ? client : undefined);
+      this.#service.notify(other, "changed", change, other === process ? client : undefined);
     }
   }
 
   /** Notifies the tracking processes that all keys of this shard were removed. */
   allChanged(): void {
-    for (const other of this.#tracked) this.#service.tell(other, "allChanged");
+    for (const other of this.#tracked) this.#service.notify(other, "allChanged");
   }
 }

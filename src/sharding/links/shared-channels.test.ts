@@ -5,7 +5,7 @@ import { must } from "../../base/assert.ts";
 
 test("subscribers in another process are counted and get each message once, until it exits", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
-  const pubsubOf = (shard: number) => must(all.lives[shard]?.engine).pubsub;
+  const pubsubOf = (shard: number) => must(all.processes[shard]?.engine).pubsub;
   const heard: string[] = [];
   for (const name of ["a", "b"]) {
     pubsubOf(1).subscribe("channel", "news", {

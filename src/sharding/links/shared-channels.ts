@@ -38,16 +38,24 @@ export class SharedChannels {
       subscribed: (...[from, kind, name, change]) => this.#count(from, { kind, name }, change),
       message: (_from, message) => {
         const { kind, pattern, channel } = message;
-        for (const subscriber of pubsub.own(kind, pattern ?? channel)) subscriber.receive(message);
+        for (const subscriber of pubsub.localSubscribers(kind, pattern ?? channel))
+          subscriber.receive(message);
       },
     });
     pubsub.onChange = (kind, name, change) => {
-      for (const other of links.others) this.#service.tell(other, "subscribed", kind, name, change);
+      for (const other of links.others)
+        this.#service.notify(other, "subscribed", kind, name, change);
     };
     links.onUp((other) => {
       for (const kind of kinds) {
         for (const name of pubsub.names(kind)) {
-          this.#service.tell(other, "subscribed", kind, name, pubsub.own(kind, name).length);
+          this.#service.notify(
+            other,
+            "subscribed",
+            kind,
+            name,
+            pubsub.localSubscribers(kind, name).length,
+          );
         }
       }
     });
@@ -64,7 +72,7 @@ export class SharedChannels {
     for (let left = change; left > 0; left--) {
       // Only the first proxy forwards a message. The remote process delivers it to all its
       // subscribers.
-      const send = (message: PubSubMessage): void => this.#service.tell(from, "message", message);
+      const send = (message: PubSubMessage): void => this.#service.notify(from, "message", message);
       const standIn = { isRemote: true, receive: all.length === 0 ? send : ignore };
       all.push(standIn);
       this.#pubsub.subscribe(kind, name, standIn);

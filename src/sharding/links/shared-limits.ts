@@ -98,7 +98,7 @@ export class SharedLimits {
       uses.push({ subject: nameOf(subject), ...held, taken, refused });
     }
     if (uses.length === 0) return;
-    for (const other of this.#own.links.others) this.#service.tell(other, "used", uses);
+    for (const other of this.#own.links.others) this.#service.notify(other, "used", uses);
   }
 
   #receive(from: number, uses: readonly UsageReport[]): void {

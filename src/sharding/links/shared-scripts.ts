@@ -11,6 +11,6 @@ export function shareScripts(links: Links, scripts: Scripts): void {
     remember: (_from, source) => scripts.remember(source, { isShared: true }),
   });
   scripts.share = (source) => {
-    for (const other of links.others) service.tell(other, "remember", source);
+    for (const other of links.others) service.notify(other, "remember", source);
   };
 }

@@ -40,7 +40,7 @@ export class IncomingElements {
    */
   async add(branch: Branch, { name, rows, prefix = fieldsOf(name) }: Arriving): Promise<void> {
     const { shard } = this.#own;
-    await shard.room();
+    await shard.backpressure();
     const store = (tx: Transaction): void => {
       if (tx.get(name) !== undefined) throw abortedError("the key has arrived already");
       tx.put(incomingKeyKind + name, keyToBytes(prefix));
@@ -75,7 +75,7 @@ export class IncomingElements {
       "Removing an incomplete copy of a key",
       async () => {
         await lock.granted;
-        locks.as(lock, () => shard.run(remove));
+        locks.asHolder(lock, () => shard.run(remove));
         await shard.tipDurable();
       },
     );

@@ -98,7 +98,7 @@ test("maps that were all stored on the meta shard are read there, and then move"
   for (const shard of [0, 1, 2, 3]) await all.restart(shard);
   const client = await connectToNamespace(all, "m2", 2);
   assert.equal(await all.until(client.call("ZGET k7")), "value");
-  await all.until(all.shards(0).balancer.reached());
+  await all.until(all.shards(0).balancer.whenReached());
   assert.deepEqual(entryCounts(all), [0, 0, ENTRIES, 0]);
 });
 

@@ -60,7 +60,7 @@ export class OrderedMapMover {
       rowsOf: (next, owner) => movingMapRows(moving(new ShardPlacement(next), links.own, owner)),
       stateOf: () => own.shard.stamps.next(),
       lastWrite: async ({ version }) => {
-        await routes.reached(version);
+        await routes.whenVersion(version);
         routes.check(version);
         // Transactions that were routed by the previous placement may still write.
         await own.locks.whenReleased();
@@ -166,7 +166,7 @@ export class OrderedMapMover {
     const stamp = await this.#pull(source, map).catch(() => this.#pull(source, map));
     await executeWithoutQuotas(shard, (tx) => {
       tx.useReserve();
-      shard.stamps.pass(tx, stamp);
+      shard.stamps.advancePast(tx, stamp);
       tx.put(receivedMapsKind + keyU8(source), jsonValue(map.version));
     });
   }

@@ -55,7 +55,7 @@ export class KeyMover {
     const { links, routes, branches } = host;
     this.#service = links.offer<Calls>("mover", {
       handOver: async (from, keys, version) => {
-        await routes.reached(version);
+        await routes.whenVersion(version);
         routes.check(version);
         await this.#handOver(keys, from, routes.map);
       },
@@ -112,7 +112,7 @@ export class KeyMover {
 
   async #drain(version: number): Promise<void> {
     const { routes, locks, links, shard, clock } = this.#host;
-    await routes.reached(version);
+    await routes.whenVersion(version);
     routes.check(version);
     // Transactions that were routed by the previous slot map may still add keys.
     await locks.whenReleased();

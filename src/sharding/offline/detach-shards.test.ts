@@ -35,7 +35,7 @@ test("detachShards() needs the servers, unless all stores are at the recorded cu
   assert.deepEqual(await shardsOfNode(node.disk, "data"), []);
   // A second run, such as from flags that were left in a script, changes nothing.
   await detach({ connect: () => assert.fail() });
-  assert.equal(node.said.length, 2);
+  assert.equal(node.logged.length, 2);
 });
 
 test("detachShards() resumes at the same cut wherever it was interrupted", async () => {
@@ -43,7 +43,7 @@ test("detachShards() resumes at the same cut wherever it was interrupted", async
     const { node, detach } = await written();
     const { connect } = node;
     const info = (message: string): void => {
-      node.said.push(message);
+      node.logged.push(message);
       if (message === last) throw new Error("Killed");
     };
     await assert.rejects(detach({ connect, info }), /Killed/);
@@ -52,7 +52,7 @@ test("detachShards() resumes at the same cut wherever it was interrupted", async
     await node.write(1, 3);
     await detach({ connect });
     await refuseHalfDetached(node.disk, "data");
-    assert.deepEqual([node.said, node.applied], [detached, [2, 1]]);
+    assert.deepEqual([node.logged, node.applied], [detached, [2, 1]]);
     assert.deepEqual(await shardsOfNode(node.disk, "data"), []);
   }
 });

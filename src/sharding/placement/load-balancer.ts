@@ -28,7 +28,7 @@ export interface LoadUnitKind {
 
 export interface LoadBalancerParts {
   readonly clock: Clock;
-  readonly links: Pick<Links, "to" | "isClosed" | "olderNode">;
+  readonly links: Pick<Links, "linkToken" | "isClosed" | "olderNode">;
   /** Returns the shards that own slots both now and in the plan. */
   readonly owners: () => readonly number[];
 }
@@ -85,7 +85,7 @@ export class LoadBalancer {
 
   get #targets(): readonly number[] {
     const { owners, links } = this.#parts;
-    return owners().filter((shard) => links.to(shard) !== undefined);
+    return owners().filter((shard) => links.linkToken(shard) !== undefined);
   }
 
   #nextRound(): Timer {

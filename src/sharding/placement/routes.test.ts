@@ -8,7 +8,7 @@ test("hold() waits for commands in flight, and holds new commands until the new 
   const routes = new SlotRoutes(new ShardPlacement(), new SimulatedClock());
   routes.enter();
   const held = routes.hold();
-  const next = routes.pass(async () => routes.map.version);
+  const next = routes.runRouted(async () => routes.map.version);
   routes.leave();
   await held;
   routes.adopt(routes.map.towards(routes.map.evenlyOver([0, 1])));
@@ -23,7 +23,7 @@ test("a hold times out if a command is slow or the new map never arrives", async
   const clock = new SimulatedClock();
   const routes = new SlotRoutes(new ShardPlacement(), clock);
   routes.enter();
-  const all = Promise.all([routes.hold(), routes.pass(async () => "ran")]);
+  const all = Promise.all([routes.hold(), routes.runRouted(async () => "ran")]);
   await clock.advance(2_000);
   assert.deepEqual(await all, [undefined, "ran"]);
 });

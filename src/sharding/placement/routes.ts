@@ -48,7 +48,7 @@ export class SlotRoutes {
   };
 
   /** Waits until there is no hold, then runs `work` and counts it as in flight. */
-  async pass<T>(work: () => Promise<T>): Promise<T> {
+  async runRouted<T>(work: () => Promise<T>): Promise<T> {
     while (this.held !== undefined) await this.held;
     this.enter();
     return work().finally(this.leave);
@@ -67,7 +67,7 @@ export class SlotRoutes {
   /**
    * Holds new commands, waits (with a timeout) for the commands in flight, and then runs `change`.
    */
-  between(change: () => void): Promise<void> {
+  whileDrained(change: () => void): Promise<void> {
     const changed = this.#drain().then(change);
     this.#holdUntil(changed);
     return changed;
@@ -102,7 +102,7 @@ export class SlotRoutes {
    * Waits, with a timeout, until the map has at least this version. Returns undefined if it already
    * has.
    */
-  reached(version: number): Promise<void> | undefined {
+  whenVersion(version: number): Promise<void> | undefined {
     if (this.map.version >= version) return undefined;
     return this.#until(() => this.map.version >= version, BEHIND_MS_MAX);
   }

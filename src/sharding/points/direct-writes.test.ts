@@ -67,11 +67,11 @@ test("DirectWrites forgets series that are dropped", async (t) => {
 test("DirectWrites overwrites older points that still wait in the outbox", async (t) => {
   const series = await SeriesShards.start(t);
   assert.ok(await series.warmUp(body));
-  series.all.lives[2]?.clock.pause();
+  series.all.processes[2]?.clock.pause();
   for (const value of [2, 3]) await series.write(pointPerHost(`v=${value}`, START_SECONDS));
   const written = series.post(repeatToDirectWriteSize(pointPerHost("v=4", START_SECONDS)));
-  assert.ok(await series.all.waits(written));
-  series.all.lives[2]?.clock.resume();
+  assert.ok(await series.all.isPending(written));
+  series.all.processes[2]?.clock.resume();
   await series.all.until(written);
   assert.deepEqual(await series.ask("SELECT min(v), max(v) FROM m"), ["0 4 4"]);
 });

@@ -95,7 +95,7 @@ export class DirectWrites {
         const bytes = normalizeLines(must(this.#held.get(heldId)));
         return reader.read({ ...body, bytes, isForeign: !isUtf8(bytes) });
       },
-      learn: (_from, generation, lesson) => reader.knownIn(generation).learn(lesson),
+      learn: (_from, generation, lesson) => reader.knownIn(generation).loadMetadata(lesson),
     });
   }
 
@@ -135,10 +135,10 @@ export class DirectWrites {
 
   #mayBypass({ policy }: LineSource): boolean {
     const { spread, bypass, links, shard } = this.#parts;
-    if (!spread.takesDirect) return false;
+    if (!spread.allowsDirectWrites) return false;
     const areUp = spread.map.shards.every((each) => {
       // A shard that is being handed over still has its link, so check whenUp() too.
-      return links.to(each) !== undefined && links.whenUp(each) === undefined;
+      return links.linkToken(each) !== undefined && links.whenUp(each) === undefined;
     });
     return areUp && shard.isCurrent && shard.cause === undefined && bypass.allows(policy.id);
   }
@@ -156,7 +156,7 @@ export class DirectWrites {
     const process = held?.process ?? this.#leastBusy();
     this.#load[process] = (this.#load[process] ?? 0) + 1;
     const read = this.#service.call(process, "read", body, held?.id);
-    const counts = await spread.direct(read).finally(() => {
+    const counts = await spread.trackDirectWrite(read).finally(() => {
       this.#load[process] = (this.#load[process] ?? 0) - 1;
     });
     if (counts === undefined) return false;
@@ -174,12 +174,12 @@ export class DirectWrites {
 
   async #broadcastSeries(source: LineSource): Promise<void> {
     const { writer, shard, spread } = this.#parts;
-    const lesson = writer.lessonOf(source);
+    const lesson = writer.exportMetadata(source);
     const { generation } = writer;
     // Series ids that are not durable could be reassigned after a crash.
     await shard.tipDurable().catch(() => {});
     if (generation !== writer.generation) return;
-    for (const each of spread.map.shards) this.#service.tell(each, "learn", generation, lesson);
+    for (const each of spread.map.shards) this.#service.notify(each, "learn", generation, lesson);
   }
 }
 
@@ -210,7 +210,7 @@ class BodyReader {
 
   async read(body: Body): Promise<ReturnType<Calls["read"]>> {
     const { clock, points, links } = this.#parts;
-    const link = links.to(META_SHARD);
+    const link = links.linkToken(META_SHARD);
     if (body.isForeign === true) return undefined;
     const lines = this.knownIn(body.generation);
     if (this.#map.version !== body.map.version) this.#map = new SlotMap(body.map);
@@ -226,7 +226,7 @@ class BodyReader {
     }
     // After a lost link, the meta shard no longer waits for this write, and may have dropped or
     // moved the series.
-    if (links.to(META_SHARD) !== link) return undefined;
+    if (links.linkToken(META_SHARD) !== link) return undefined;
     const stores = map.shards.map((shard) => {
       const own = parts.flatMap(([owner, batch]) => (owner === shard ? [batch] : []));
       return own.length === 0 ? undefined : points.call(shard, "store", own);

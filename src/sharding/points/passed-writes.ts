@@ -71,7 +71,7 @@ export class ForwardedWrites {
       offer: async (...[process, sender, request, id]) => {
         const caller = this.#authorize(sender, request);
         if (caller === "nobody" || caller.pattern !== undefined) return undefined;
-        const report = await writes.writeHeld(request, (to) =>
+        const report = await writes.writeRemoteBody(request, (to) =>
           direct.writeHeld(to, { process, id }),
         );
         return report && { message: report.message };

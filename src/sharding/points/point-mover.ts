@@ -64,17 +64,17 @@ export class PointMover {
     const next = spread.map.towards(wanted);
     if (next.isMoving) await this.#begin(next);
     await this.#finish();
-    await spread.outbox.inTurn(() => this.#shard.tipDurable());
+    await spread.outbox.betweenRounds(() => this.#shard.tipDurable());
   }
 
   async #begin(next: SlotMap): Promise<void> {
     const { spread, catalog, storage } = this.#models;
-    await spread.reach(next.shards);
-    await spread.outbox.inTurn(() => {
+    await spread.whenReachable(next.shards);
+    await spread.outbox.betweenRounds(() => {
       return this.#shard.execute((tx) => {
         // Points that predate shard groups are assigned to groups now, while this shard still has
         // all windows.
-        catalog.beginGroups(tx, () => storage.windows());
+        catalog.initializeShardGroups(tx, () => storage.windows());
         spread.setMap(tx, next);
       });
     });
@@ -88,7 +88,7 @@ export class PointMover {
       for (const database of catalog.databases) {
         for (const each of catalog.measurements(database)) await this.#copyMeasurement(each);
       }
-      await spread.outbox.inTurn(() => this.#shard.execute((tx) => this.#settle(tx, map)));
+      await spread.outbox.betweenRounds(() => this.#shard.execute((tx) => this.#settle(tx, map)));
     }
     await this.#dropLeftBehind();
   }
@@ -138,8 +138,8 @@ export class PointMover {
       from = reached.from;
       return ids.length > 0;
     };
-    const inTurn = (): Promise<boolean> => spread.outbox.inTurn(piece);
-    while (await (what.only === undefined ? spread.alone.run(inTurn) : inTurn()));
+    const inTurn = (): Promise<boolean> => spread.outbox.betweenRounds(piece);
+    while (await (what.only === undefined ? spread.deleteAndCopyQueue.run(inTurn) : inTurn()));
   }
 
   async #copyPiece(
@@ -148,7 +148,7 @@ export class PointMover {
     from: bigint,
   ) {
     const { spread } = this.#models;
-    const service = await spread.reach();
+    const service = await spread.whenReachable();
     const of = { policy, measurementId: measurement.id, fields: measurement.fields.length };
     const piece = await service.call(source, "export", { ...of, seriesIds, from });
     const parts = splitBatch(piece.batch, (id) => spread.map.ownerOf(seriesSlot(id)));
@@ -169,12 +169,15 @@ export class PointMover {
     const map = decodeSlotMap(row);
     await this.#shard.tipDurable();
     for (const source of map.sources) {
-      const service = await spread.reach([source]);
-      await spread.alone.run(() => service.call(source, "keepOnly", spread.map.toJSON()));
+      const service = await spread.whenReachable([source]);
+      await spread.deleteAndCopyQueue.run(() =>
+        service.call(source, "keepOnly", spread.map.toJSON()),
+      );
     }
     // Empty the outbox first. Without this row, a single shard opens as a plain database, which
     // never delivers the outbox.
-    while (spread.map.shards.length === 1 && spread.isInUse) await spread.outbox.inTurn(() => {});
+    while (spread.map.shards.length === 1 && spread.isInUse)
+      await spread.outbox.betweenRounds(() => {});
     await this.#shard.execute((tx) => {
       tx.useReserve();
       tx.delete(leftoverPointsKey);

@@ -10,7 +10,7 @@ test("servePoints() does not let a call from a closed link overwrite newer point
   t.mock.method(all.engine(1).seriesModels.own, "room", () => room, { times: 1 });
   await series.write(pointPerHost("v=1", 10));
   await all.settle();
-  all.lives[1]?.host.cut();
+  all.processes[1]?.host.cut();
   await series.write(pointPerHost("v=2", 10));
   await all.time.advance(1_000);
   gate.open();

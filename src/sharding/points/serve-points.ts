@@ -77,7 +77,7 @@ export function servePoints(parts: PointServiceParts): LinkService<PointCalls> {
     seal: () => own.seal(),
     windows: (_from, policyId) => own.windows(policyId),
     seriesIn: (_from, at) => own.seriesIn(at),
-    empty: (_from, what) => durably(own.emptyOf(what)),
+    empty: (_from, what) => durably(own.findEmptySeries(what)),
     export: (_from, request) => exported(request, models),
     keepOnly: (_from, map) => cleanings.run(() => keepOnly(new SlotMap(map), parts)),
     bytes: () => bytes.measure(createPacingContext(parts.clock).pause),
@@ -103,7 +103,7 @@ async function apply(deliveries: readonly OutboxDelivery[], end: Key, parts: Poi
   const durable: Promise<void>[] = [];
   for (const [key, entry] of deliveries) {
     if (entry.kind === "removals" && key > applied()) {
-      await models.own.takeBack(pointsOf(entry.removals), true);
+      await models.own.retract(pointsOf(entry.removals), true);
     }
     const operation = (tx: Transaction): void => {
       if (applied() < before) throw new CronosError("UNAVAILABLE", "A write of points was lost");
@@ -130,7 +130,7 @@ async function store(batches: readonly WriteBatch[], parts: PointServiceParts) {
 /** Waits for backpressure to clear, and runs the operation in that same tick. */
 async function run(operation: (tx: Transaction) => void, { shard, models }: PointServiceParts) {
   for (let waits = 0; waits < WAITS_MAX; waits++) {
-    const room = shard.room() ?? models.own.room();
+    const room = shard.backpressure() ?? models.own.room();
     if (room === undefined) break;
     await room;
   }

@@ -21,7 +21,7 @@ export function shareSeries(parts: PointServiceParts & SeriesParts): ForwardedWr
   const direct = new DirectWrites({ ...parts, points: service, spread, writer: writes.writer });
   if (links.own === META_SHARD) {
     spread.link({ links, service });
-    writes.elsewhere = (source, writeHere) => direct.write(source, writeHere);
+    writes.offload = (source, writeHere) => direct.write(source, writeHere);
   }
   return new ForwardedWrites({ ...parts, direct });
 }

@@ -49,7 +49,7 @@ test("a priority, a replacement by key, a limit and a transaction consolidate th
     assert.equal((await world.publish("t", 9)).duplicates, 9);
   }
   world.all.shards(0).moveTopic({ namespace: "global", topic: "t", shard: 2, partitions: [1] });
-  assert.match((await world.moved()) ?? "", /must stay together: its events have priorities/);
+  assert.match((await world.waitForMove()) ?? "", /must stay together: its events have priorities/);
 });
 
 test("a duplicate gets the receipt of the oldest event with its id, on any shard", async (t) => {

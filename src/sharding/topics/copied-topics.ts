@@ -90,14 +90,14 @@ export class ReplicaTopics {
     const outboxes = { catchUp: nothing };
     const routing = { ...shared, router, outboxes, groups: new DividedGroups(shared) };
     parts.webhooks.store = routedWebhooks(routing, parts.webhookCalls);
-    parts.monitors.spreadOver(new ShardedTopicReads(routing));
+    parts.monitors.useShardedReads(new ShardedTopicReads(routing));
     parts.shard.attach({ rebuild: () => this.#findPlaces(routes) });
     this.#findPlaces(routes);
     const events = routedEvents(routing, parts.events);
     return { events, counts: new TopicCounts(shared).read };
   }
 
-  #findPlaces({ placed }: TopicRoutes): void {
+  #findPlaces({ remoteTopics: placed }: TopicRoutes): void {
     const parted = Array.from(this.#parts.model.catalog.topics()).filter((each) => !each.isWhole);
     placed.clear();
     for (const topic of parted.filter(isRemoteTopic)) placed.set(topic.id, locationOfTopic(topic));

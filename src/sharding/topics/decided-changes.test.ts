@@ -29,7 +29,7 @@ test("a prepared acknowledgement of several events counts after a restart", asyn
   await world.publish("t", 4);
   const { inbox } = await world.subscribe({ topic: "t", group: "g", batchSize: 4, credits: 4 });
   const delivery = must(inbox.deliveries[0]);
-  const { clock } = must(world.all.lives[1]);
+  const { clock } = must(world.all.processes[1]);
   assert.equal(delivery.events.length, 4);
   const committed = world.transact(async (events) => {
     await events.ack(delivery.deliveryId);

@@ -65,7 +65,7 @@ export class CommittedChanges {
     for (const [at, change] of changes.entries()) {
       if (shard.tip.get(stepKey(id, at)) !== undefined) continue;
       const selected = await this.#changeSelection(change);
-      await (shard.room() ?? model.reads.pause());
+      await (shard.backpressure() ?? model.reads.pause());
       shard.run((tx) => {
         tx.useReserve();
         const result = selected ?? host.held.unchecked(() => this.#apply(tx, change));

@@ -16,7 +16,7 @@ test("a slow consumer of a divided topic gets the full ack timeout for each even
     if (at === 8) await world.move("t", 2);
     await world.done(world.events.settleEncoded(deliveryId, ok));
   }
-  assert.deepEqual([inbox.ids.length, inbox.told], [12, []]);
+  assert.deepEqual([inbox.ids.length, inbox.notifications], [12, []]);
 });
 
 test("an event that is not acknowledged is still redelivered", async (t) => {
@@ -26,7 +26,7 @@ test("an event that is not acknowledged is still redelivered", async (t) => {
   await world.publish("t", 6);
   const { inbox } = await world.subscribe({ topic: "t", group: "g", credits: 12, batchSize: 1 });
   await world.pass(1_500);
-  assert.deepEqual(inbox.told, ["revoked: It was not acknowledged in time"]);
+  assert.deepEqual(inbox.notifications, ["revoked: It was not acknowledged in time"]);
   assert.deepEqual(inbox.ids.slice(6), inbox.ids.slice(0, 1));
 });
 
@@ -44,7 +44,7 @@ test("a consumer never exceeds its credits, and excess deliveries go to other co
   }
   assert.equal(new Set([...busy.inbox.ids, ...inbox.ids]).size, 9);
   assert.ok(inbox.deliveries.every(({ attempt }) => attempt === 1));
-  assert.deepEqual([...busy.inbox.told, ...inbox.told], []);
+  assert.deepEqual([...busy.inbox.notifications, ...inbox.notifications], []);
   await world.done(busy.subscription.ack(busy.inbox.deliveries[0]?.deliveryId ?? ""));
   await world.publish("t", 9, { from: 9 });
   await world.pass(600);

@@ -34,7 +34,7 @@ export interface ShardSubscription {
   occupied: number;
   readonly forget: () => void;
   /** Sends a command to the shard. It does nothing until the subscription is open. */
-  readonly tell: (order: SubscriptionCommand) => void;
+  readonly send: (order: SubscriptionCommand) => void;
 }
 
 export interface DeliveryQueueParts extends Pick<TopicParts, "model" | "clock"> {
@@ -87,7 +87,7 @@ export class DeliveryQueue {
     if (this.#window !== undefined || this.passedId === undefined) this.#passed(resumeId);
   }
 
-  hear(from: ShardSubscription, news: TopicStreamMessage): void {
+  receive(from: ShardSubscription, news: TopicStreamMessage): void {
     if (this.#isClosed) return;
     if (news[0] === "deliver") this.#add(from, news[1], news[2]);
     else if (news[0] === "revoked") this.#revoke(news[1], news[2]);
@@ -118,7 +118,7 @@ export class DeliveryQueue {
     for (const leg of this.#parts.legs.values()) {
       const occupied = this.occupiedFor(leg.shard);
       if (leg.isOpen && occupied !== leg.occupied)
-        leg.tell(["occupied", (leg.occupied = occupied)]);
+        leg.send(["occupied", (leg.occupied = occupied)]);
     }
   }
 
@@ -226,7 +226,7 @@ export class DeliveryQueue {
     const waiting = [...this.#queued].filter(([, { isRevoked }]) => !isRevoked);
     const ids = waiting.map(([id]) => id);
     if (this.#parts.isJoining()) return this.#scheduleCheck();
-    for (const leg of this.#parts.legs.values()) leg.tell(["giveBack", ids]);
+    for (const leg of this.#parts.legs.values()) leg.send(["giveBack", ids]);
     for (const [id, queued] of waiting) {
       queued.isRevoked = true;
       this.#window?.remove(id);
@@ -237,6 +237,6 @@ export class DeliveryQueue {
 }
 
 function reportBytesRead(leg: ShardSubscription): void {
-  leg.tell(["read", leg.unreadBytes]);
+  leg.send(["read", leg.unreadBytes]);
   leg.unreadBytes = 0;
 }

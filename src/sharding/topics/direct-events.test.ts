@@ -37,7 +37,7 @@ test("deliveries and acknowledgements bypass the meta shard", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   const { inbox, subscription } = await world.subscribe({ topic: "t", group: "g" }, 2);
-  world.all.lives[0]?.clock.pause();
+  world.all.processes[0]?.clock.pause();
   await world.done(world.eventsAt(2).publish({ topic: "t", id: "1", payload: "x" }));
   await world.pass(20);
   assert.deepEqual(inbox.ids, ["1"]);

@@ -139,7 +139,8 @@ export class DirectEvents {
     args: TopicCallArguments<Name>,
   ): Promise<TopicCallResult<Name>> {
     const { links, calls } = this.#parts;
-    if (shard === links.own) return calls.here(this.local, name, args) as TopicCallResult<Name>;
+    if (shard === links.own)
+      return calls.runLocally(this.local, name, args) as TopicCallResult<Name>;
     return calls.call({ shard, namespaceId: this.scope.namespaceId() }, name, args);
   }
 

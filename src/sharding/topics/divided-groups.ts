@@ -53,7 +53,7 @@ export class DividedGroups {
       },
       sought: (_from, topicId, group) => {
         const topic = model.catalog.byId(topicId);
-        return topic && this.moved(topic, group);
+        return topic && this.syncSeekCount(topic, group);
       },
     });
   }
@@ -66,8 +66,8 @@ export class DividedGroups {
     return this.#service.call(META_SHARD, "admit", namespaceId, options);
   }
 
-  /** Calls moved() on the meta shard, from any process. */
-  sought(topicId: number, group: string): Promise<void> {
+  /** Calls syncSeekCount() on the meta shard, from any process. */
+  reportSeek(topicId: number, group: string): Promise<void> {
     return this.#service.call(META_SHARD, "sought", topicId, group);
   }
 
@@ -96,7 +96,7 @@ export class DividedGroups {
    * Equalizes the group's seek count after a seek, which each shard counts only for its own
    * partitions.
    */
-  moved(topic: Topic, name: string): Promise<void> {
+  syncSeekCount(topic: Topic, name: string): Promise<void> {
     this.#agreed.get(topic)?.delete(name);
     return this.ensure(topic, name);
   }

@@ -148,7 +148,7 @@ export class DividedTopic {
       if (known.has(name)) await groups.checkReached(this.#topic, offset as number);
     }
     const sought = await this.#all("seekGroup", args, partition);
-    await groups.moved(this.#topic, name).catch(throwPartlyApplied);
+    await groups.syncSeekCount(this.#topic, name).catch(throwPartlyApplied);
     const all = await this.listGroups(this.#topic.name).catch(throwPartlyApplied);
     return all.find(({ group }) => group === name) ?? sought.reduce(mergeGroupInfo);
   }

@@ -35,7 +35,7 @@ export class HeldTopics {
   }
 
   /** Whether calls can run immediately, because nothing is held and no earlier call is waiting. */
-  get isCalm(): boolean {
+  get isIdle(): boolean {
     return this.#waiting === 0 && this.#held.isIdle;
   }
 

@@ -11,15 +11,18 @@ test("a blocked subscriber is sent one megabyte ahead, and the rest later", asyn
     credits: 100,
     batchSize: 1,
   });
-  inbox.hasRoom = false;
+  inbox.hasCapacity = false;
   await world.publish("t", 50, { bytes: 100_000 });
   await world.pass(50);
   assert.deepEqual([inbox.ids.length, world.model(1).dispatcher.inFlightEvents], [1, 11]);
   assert.equal(await world.done(world.events.cancel({ topic: "t", ids: ["t-5"] })), 1);
-  inbox.hasRoom = true;
+  inbox.hasCapacity = true;
   subscription.resume();
   await world.all.settle();
-  assert.deepEqual([inbox.ids.length, inbox.ids.includes("t-5"), inbox.told], [49, false, []]);
+  assert.deepEqual(
+    [inbox.ids.length, inbox.ids.includes("t-5"), inbox.notifications],
+    [49, false, []],
+  );
 });
 
 test("subscriptions end without a consumer failure when the meta shard goes down", async (t) => {

@@ -142,7 +142,7 @@ export class HostedStreams {
   }
 
   #send(id: number, ...news: TopicStreamMessage): void {
-    this.service.tell(requesterOf(id), "news", id, news);
+    this.service.notify(requesterOf(id), "news", id, news);
   }
 
   #eventsOf({ namespaceId }: StreamAddress, topic: string): EventsService {

@@ -37,7 +37,7 @@ test("dividing a topic does not change what the monitor shows, and bulk tasks co
     byId: await search({ id: "t-21" }),
     dead: await all((after) => monitor.deadLetters({ limit: 2, after })),
     errors: await monitor.deadErrors({}),
-    life: await monitor.life("t", "t-1"),
+    life: await monitor.eventDetails("t", "t-1"),
   });
   const before = await world.done(shown());
   await world.divide("t", [1, 2, 0, 2]);

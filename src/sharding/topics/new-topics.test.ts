@@ -22,7 +22,7 @@ test("new topics go to the shards with the fewest topics, with their events and 
   await world.create("manual", 0);
   await rest();
   assert.deepEqual([world.shardOf("awaited"), world.shardOf("manual")], [1, 0]);
-  assert.deepEqual([inbox.ids, inbox.told], [["awaited-0", "awaited-1"], []]);
+  assert.deepEqual([inbox.ids, inbox.notifications], [["awaited-0", "awaited-1"], []]);
 });
 
 test("a RESP transaction finds a topic that was created after it was named", async (t) => {

@@ -100,7 +100,7 @@ export class NewTopicPlacer {
   /** Creates the topics that do not exist yet, and then waits like settled(). */
   async create(refs: readonly TopicRef[], settings: Partial<TopicSettings> = {}): Promise<void> {
     const { shard, model, host } = this.#parts;
-    await shard.room();
+    await shard.backpressure();
     for (const ref of this.isOn ? refs : []) {
       const isRemoved = host.namespaces.pathOf(namespaceOf(ref)) === undefined;
       if (isRemoved || !isNewTopic(model.catalog.find(ref))) continue;
@@ -130,7 +130,7 @@ export class NewTopicPlacer {
   }
 
   /** Retries the moves that have failed. It must be called periodically. */
-  look(): void {
+  retryMoves(): void {
     this.#counts.clear();
     for (const id of this.#waiting.keys()) void this.#place(id);
   }

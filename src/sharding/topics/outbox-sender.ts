@@ -104,7 +104,9 @@ export class OutboxSender {
     const last = lastOutboxKey(shard.tip);
     if (last === undefined) return;
     while (shard.tip.get(last) !== undefined) {
-      this.#round ??= host.routes.pass(() => this.#send()).finally(() => (this.#round = undefined));
+      this.#round ??= host.routes
+        .runRouted(() => this.#send())
+        .finally(() => (this.#round = undefined));
       await this.#round;
     }
   }

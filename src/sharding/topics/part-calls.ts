@@ -47,7 +47,7 @@ export function serveTopicParts({
   return links.offer<TopicPartCalls>("topic parts", {
     known: async (_from, topicId, { bytes, ends }) => {
       // Queue behind the publishes that are waiting for backpressure, so that their ids are seen.
-      const room = shard.room();
+      const room = shard.backpressure();
       if (room !== undefined) await room;
       const { ref, settings } = open(topicId);
       if (settings.dedupTtlMs === 0) return undefined;

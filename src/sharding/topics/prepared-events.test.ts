@@ -18,10 +18,10 @@ async function prepared(t: TestContext, maxAttempts = 5) {
   await events.ack(must(inbox.deliveries[0]).deliveryId, { result: "done" });
   await events.publish({ topic: "t", id: "next", payload: Buffer.of(0, 255), meta: { n: 1 } });
   await world.done(conversation.namespace("global").keys.set(world.all.keyOn(1), "x"));
-  const { clock } = must(world.all.lives[1]);
+  const { clock } = must(world.all.processes[1]);
   clock.pause();
   const committed = conversation.commit("token");
-  assert.ok(await world.all.waits(committed));
+  assert.ok(await world.all.isPending(committed));
   await world.pass(20);
   return { world, committed, resume: () => clock.resume() };
 }
@@ -30,7 +30,7 @@ test("calls and moves wait for a transaction that is prepared on their topic", a
   const { world, committed, resume } = await prepared(t);
   const read = world.events.get("t", "next");
   const again = world.all.connect(2).call(["EVENT.PUBLISH", "t", "next", "IN", "0", "x"]);
-  assert.ok(await world.all.waits(Promise.race([read, again])));
+  assert.ok(await world.all.isPending(Promise.race([read, again])));
   world.all.shards(0).moveTopic({ namespace: "global", topic: "t", shard: 0 });
   await world.pass(50);
   resume();
@@ -38,7 +38,7 @@ test("calls and moves wait for a transaction that is prepared on their topic", a
   const { payload, meta } = must(await world.done(read));
   assert.deepEqual([[...payload], { ...meta }], [[0, 255], { n: "1" }]);
   assert.match(String(await world.done(again)), /duplicate,1/);
-  assert.equal(await world.moved(), undefined);
+  assert.equal(await world.waitForMove(), undefined);
 });
 
 for (const what of ["a restart", "its timeout", "its last timeout"]) {

@@ -69,7 +69,7 @@ export interface EventChangeCalls {
 export interface PreparedEventsParts extends TopicParts {
   readonly host: CoordinatorHost;
   readonly prepared: Pick<PreparedTransactions, "finishers">;
-  readonly audit: Pick<AuditLog, "note">;
+  readonly audit: Pick<AuditLog, "record">;
 }
 
 export class PreparedEvents {
@@ -91,7 +91,7 @@ export class PreparedEvents {
       foresee: (from, request) => this.#foresee(from, request),
       isKnown: (_from, topic, id) => model.changes.isKnown(topic, Buffer.from(id)),
       applied: (from, id, results) => this.listeners.get(`${from} ${id}`)?.(results),
-      audit: (_from, actor, entry) => audit.note(actor, entry),
+      audit: (_from, actor, entry) => audit.record(actor, entry),
     });
   }
 
@@ -166,7 +166,7 @@ export class PreparedEvents {
     const { open } = this.#parts.model.dispatcher;
     const results = this.#try(tx, all);
     const changes = all.changes.map((change, at): StoredChange => {
-      const isOfMany = change.kind === "settle" && open.placeOf(change.deliveryId) === undefined;
+      const isOfMany = change.kind === "settle" && open.decodeId(change.deliveryId) === undefined;
       const singleIds = isOfMany ? open.singleIds(must(open.find(change.deliveryId))) : undefined;
       const tried = change.mayFail === true ? results[at] : undefined;
       return { ...change, topicId: this.#topicOf(change)?.id, singleIds, tried };
@@ -216,13 +216,13 @@ export class PreparedEvents {
   #report(tx: Transaction, all: StoredChanges, results: readonly ChangeResult[]): void {
     const { id, replyTo, changes } = all;
     tx.onDurable(() => {
-      if (replyTo !== undefined) this.service.tell(replyTo, "applied", id, results);
+      if (replyTo !== undefined) this.service.notify(replyTo, "applied", id, results);
       for (const [at, change] of changes.entries()) {
         if (change.actor === undefined || !("selector" in change)) continue;
         const entry = eventsAuditEntry({ ...change, count: results[at]?.count ?? 0 }, change.actor);
         if (entry === false) continue;
         const namespace = this.#parts.host.namespaces.pathOf(change.namespaceId);
-        this.service.tell(META_SHARD, "audit", change.actor, { ...entry, namespace });
+        this.service.notify(META_SHARD, "audit", change.actor, { ...entry, namespace });
       }
     });
   }

@@ -32,7 +32,7 @@ function consume(world: TopicShards): void {
     return true;
   };
   const ended = (): void => {
-    void sleep(time, 50).then(() => world.all.lives[0]?.engine === engine && consume(world));
+    void sleep(time, 50).then(() => world.all.processes[0]?.engine === engine && consume(world));
   };
   const options = { topic: "from", group: "g", credits: 4, batchSize: 1, handlers: 4 };
   engine.events.subscribeEncoded(options, { deliver, ended }).catch(ended);

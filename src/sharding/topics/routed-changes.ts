@@ -148,7 +148,7 @@ export class RoutedChanges implements DeferredChanges {
    * Computes the results of the newest change before the commit. The commit fails if the actual
    * results differ.
    */
-  async foresee(added: AddedChange): Promise<void> {
+  async predictResults(added: AddedChange): Promise<void> {
     const name = topicNameOf(added.change);
     const related = this.#added.filter(({ change }) => (topicNameOf(change) ?? name) === name);
     const asked = Array.from(this.#shares(related) ?? this.#fail(), async ([shard, own]) => {
@@ -211,7 +211,7 @@ export class RoutedChanges implements DeferredChanges {
           resolve(true);
         });
       });
-      return void this.#awaited.push({ shard, link: links.to(shard), name, heard });
+      return void this.#awaited.push({ shard, link: links.linkToken(shard), name, heard });
     });
     await allSettledOrThrow(sent);
   }
@@ -242,7 +242,9 @@ export class RoutedChanges implements DeferredChanges {
   async #results(): Promise<void> {
     const { clock, links } = this.#parts;
     for (const { shard, link, heard } of this.#awaited) {
-      if (await awaitWithTimeout(clock, links.to(shard) === link ? RESTART_MS_MAX : 0, heard))
+      if (
+        await awaitWithTimeout(clock, links.linkToken(shard) === link ? RESTART_MS_MAX : 0, heard)
+      )
         continue;
       const text = `Transaction was committed, but shard ${shard} did not send its results`;
       throw unknownOutcomeError(text);

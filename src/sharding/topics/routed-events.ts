@@ -65,7 +65,7 @@ export class RoutedEvents extends DirectEvents {
     const wasThere = await this.local.deleteTopic(name);
     // Wait until all processes know of the deletion, so that none routes a new topic of this name
     // to the old shards.
-    if (isElsewhere) await this.#parts.links.heard();
+    if (isElsewhere) await this.#parts.links.awaitDelivery();
     return wasThere;
   }
 
@@ -146,7 +146,7 @@ export class RoutedEvents extends DirectEvents {
   override async subscribeEncoded(options: EncodedSubscribeOptions, subscriber: EncodedSubscriber) {
     const parts = this.streamParts;
     const { parts: own, isVisible } = this.scope;
-    const warning = own.topics.mistyped(topicRef(parts.namespaceId, options.topic), isVisible);
+    const warning = own.topics.typoWarning(topicRef(parts.namespaceId, options.topic), isVisible);
     const wanted = { options, subscriber, events: this, isWarned: false };
     const opened = await RoutedSubscription.open(parts, wanted);
     if (warning !== undefined) opened.warning = warning;
@@ -251,7 +251,7 @@ export class RoutedEvents extends DirectEvents {
     const { routes, model, calls, links } = this.#parts;
     return routes.run({ topics: () => undefined }, async () => {
       const namespaceId = this.#namespaceId;
-      const away = [...routes.placed.keys()].flatMap((id) => model.catalog.byId(id) ?? []);
+      const away = [...routes.remoteTopics.keys()].flatMap((id) => model.catalog.byId(id) ?? []);
       const shown = away.filter((topic) => {
         return topic.namespaceId === namespaceId && this.scope.isVisible?.(topic.name) !== false;
       });

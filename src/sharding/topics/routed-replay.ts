@@ -70,7 +70,7 @@ export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
     this.#begun = undefined;
     this.#wakeUp?.();
     if (begun !== undefined) {
-      for (const shard of begun.shards) streams.service.tell(shard, "end", this.#id);
+      for (const shard of begun.shards) streams.service.notify(shard, "end", this.#id);
       const others = (routes.readers.get(begun.topic.id) ?? 0) - 1;
       if (others > 0) routes.readers.set(begun.topic.id, others);
       else routes.readers.delete(begun.topic.id);

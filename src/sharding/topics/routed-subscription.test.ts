@@ -23,10 +23,13 @@ test("a consumer keeps its deliveries and its credits across a move", async (t) 
   }
   await world.pass(20);
   assert.deepEqual([inbox.ids, other.inbox.ids], [[...idsOf(3), ...idsOf(3, 4)], ["t-3"]]);
-  assert.deepEqual([...inbox.told, ...other.inbox.told], []);
+  assert.deepEqual([...inbox.notifications, ...other.inbox.notifications], []);
   // Only a delivery that a handler is processing can time out.
   await world.pass(31_000);
-  assert.equal(inbox.told.filter((each) => each.endsWith("acknowledged in time")).length, 1);
+  assert.equal(
+    inbox.notifications.filter((each) => each.endsWith("acknowledged in time")).length,
+    1,
+  );
 });
 
 test("an unsettled delivery of several events is revoked and redelivered", async (t) => {
@@ -41,7 +44,7 @@ test("an unsettled delivery of several events is revoked and redelivered", async
   });
   await world.move("t", 2);
   await world.pass(20);
-  assert.deepEqual(inbox.told, ["revoked: Its topic has moved to another shard"]);
+  assert.deepEqual(inbox.notifications, ["revoked: Its topic has moved to another shard"]);
   assert.deepEqual(inbox.ids, [...idsOf(4), ...idsOf(4)]);
   assert.equal(await world.done(subscription.ack(inbox.deliveries[1]?.deliveryId ?? "")), 4);
 });
@@ -58,7 +61,7 @@ test("a private subscription resumes after its last event, after a move or a kil
   await world.all.restart(1);
   await world.publish("t", 2, { from: 5 });
   await world.pass(20);
-  assert.deepEqual([inbox.ids, inbox.told], [idsOf(6, 1), []]);
+  assert.deepEqual([inbox.ids, inbox.notifications], [idsOf(6, 1), []]);
   const resumeId = subscription.resumeId() ?? "";
   await world.done(subscription.close());
   await world.publish("t", 1, { from: 7 });
@@ -78,11 +81,11 @@ test("a consumer that can reconnect is asked to; others end only if the shard st
   world.all.kill(1);
   await world.pass(5_000);
   assert.deepEqual(
-    [returning.inbox.told, plain.inbox.told],
+    [returning.inbox.notifications, plain.inbox.notifications],
     [["paused: The process of shard 1 has ended"], []],
   );
   await world.pass(6_000);
-  assert.match(plain.inbox.told.join(), /^paused: Shard 1 is not running/);
+  assert.match(plain.inbox.notifications.join(), /^paused: Shard 1 is not running/);
 });
 
 test("a subscription that is closed during a move is not a member afterwards", async (t) => {
@@ -95,7 +98,7 @@ test("a subscription that is closed during a move is not a member afterwards", a
       .moveTopic({ namespace: "global", topic: "t", shard: (world.shardOf("t") + 1) % 3 });
     await world.pass(ms);
     await world.done(subscription.close());
-    await world.moved();
+    await world.waitForMove();
     await world.pass(20);
     assert.equal((await world.done(world.all.engine(0).stats())).subscriptions, 0, `${ms} ms`);
   }
@@ -108,7 +111,7 @@ test("calls on deliveries during a move still find the deliveries", async (t) =>
   const options = { topic: "t", group: "g", credits: 3, handlers: 3, batchSize: 1 };
   const { inbox, subscription } = await world.subscribe(options);
   for (let ms = 0; ms < 20; ms++) {
-    inbox.deliveries.length = inbox.told.length = 0;
+    inbox.deliveries.length = inbox.notifications.length = 0;
     await world.publish("t", 3, { from: 3 * ms });
     await world.pass(20);
     const [first = "", second = ""] = inbox.deliveries.map(({ deliveryId }) => deliveryId);
@@ -119,9 +122,9 @@ test("calls on deliveries during a move still find the deliveries", async (t) =>
     await world.done(
       Promise.all([subscription.ack(first), subscription.nack(second, "no"), cancelled]),
     );
-    await world.moved();
+    await world.waitForMove();
     await world.pass(50);
-    assert.deepEqual(inbox.told, ["revoked: Event was cancelled or moved"], `${ms} ms`);
+    assert.deepEqual(inbox.notifications, ["revoked: Event was cancelled or moved"], `${ms} ms`);
     assert.deepEqual(
       inbox.deliveries.map(({ attempt }) => attempt),
       [1, 1, 1, 2],
@@ -144,9 +147,9 @@ test("a private subscriber keeps its deliveries and their deadlines", async (t) 
   await world.pass(25_000);
   await world.move("t", 1);
   await world.pass(4_000);
-  assert.equal(inbox.told.length, 0);
+  assert.equal(inbox.notifications.length, 0);
   await world.pass(2_000);
-  assert.deepEqual(inbox.told, ["revoked: It was not acknowledged in time"]);
+  assert.deepEqual(inbox.notifications, ["revoked: It was not acknowledged in time"]);
   await world.done(subscription.ack(second));
   await world.pass(60_000);
   await world.done(subscription.ack(third));
@@ -176,5 +179,5 @@ test("an urgent event is sent beyond the window from whichever shard has the top
     await world.pass(20);
     assert.deepEqual(inbox.ids.slice(4 + round), [urgent.id]);
   }
-  assert.deepEqual(inbox.told, []);
+  assert.deepEqual(inbox.notifications, []);
 });

@@ -96,7 +96,7 @@ export class RoutedSubscription implements EncodedSubscription {
 
   allow(credits: number): void {
     this.#credits = credits;
-    for (const leg of this.#byShard.values()) leg.tell(["allow", credits]);
+    for (const leg of this.#byShard.values()) leg.send(["allow", credits]);
   }
 
   occupied(handlers: number): void {
@@ -149,7 +149,8 @@ export class RoutedSubscription implements EncodedSubscription {
       const topic = this.#topic();
       if (topic?.homes === undefined) return this.#subscribeOnShards(options);
       await this.#subscribeOnShards({ ...options, ...(await groups.admit(namespaceId, options)) });
-      if (options.replay === true && options.group) await groups.sought(topic.id, options.group);
+      if (options.replay === true && options.group)
+        await groups.reportSeek(topic.id, options.group);
     });
   }
 
@@ -158,7 +159,7 @@ export class RoutedSubscription implements EncodedSubscription {
     const topic = this.#topic();
     const { moved } = options;
     // Without a link to the meta shard, this process knows no topics.
-    if (!this.#parts.links.to(META_SHARD)) throw shardDownError(META_SHARD);
+    if (!this.#parts.links.linkToken(META_SHARD)) throw shardDownError(META_SHARD);
     if (this.#isDirect && this.#topicId !== undefined && topic?.id !== this.#topicId) {
       return this.#end(`Topic ${options.topic} was deleted`);
     }
@@ -193,7 +194,7 @@ export class RoutedSubscription implements EncodedSubscription {
       unreadBytes: 0,
       occupied: this.#queue.occupiedFor(shard),
       forget: streams.listen(id, shard, (news) => this.#receive(leg, news)),
-      tell: (order) => void (leg.isOpen && streams.service.tell(shard, "order", id, order)),
+      send: (order) => void (leg.isOpen && streams.service.notify(shard, "order", id, order)),
     };
     this.#byShard.set(shard, leg);
     const { origin } = this.#request.subscriber;
@@ -204,7 +205,7 @@ export class RoutedSubscription implements EncodedSubscription {
     this.subscriptionId = opened.subscriptionId;
     if (this.#request.isWarned && opened.warning !== undefined) this.warning = opened.warning;
     if (given.moved === undefined) this.#queue.began(opened.resumeId);
-    if (this.#credits !== undefined) leg.tell(["allow", this.#credits]);
+    if (this.#credits !== undefined) leg.send(["allow", this.#credits]);
     this.#queue.shareHandlers();
   }
 
@@ -221,7 +222,7 @@ export class RoutedSubscription implements EncodedSubscription {
     if (news === undefined) return from.isOpen ? this.#lost(from.shard) : undefined;
     if (news[0] === "moved") return this.#hasMoved(from, news[1]);
     if (news[0] === "ended") return this.#end(news[1], news[2]);
-    return this.#queue.hear(from, news);
+    return this.#queue.receive(from, news);
   }
 
   /**
@@ -233,7 +234,7 @@ export class RoutedSubscription implements EncodedSubscription {
     const { routes, links } = this.#parts;
     leg.forget();
     this.#byShard.delete(leg.shard);
-    this.#queue.hear(leg, ["holds", member.heldIds]);
+    this.#queue.receive(leg, ["holds", member.heldIds]);
     const heldIds = [...(before?.heldIds ?? []), ...member.heldIds];
     const hasAnswered = member.hasAnswered || before?.hasAnswered === true;
     this.#moved = { ...member, heldIds, hasAnswered };
@@ -244,7 +245,7 @@ export class RoutedSubscription implements EncodedSubscription {
       if (moved === undefined) return undefined;
       // A process may have stopped meanwhile, and the move must not wait for its restart.
       const down = shardsOfTopic(this.#topic(), options.partition).find(
-        (shard) => !links.to(shard),
+        (shard) => !links.linkToken(shard),
       );
       return down === undefined ? this.#subscribeOnShards({ ...options, moved }) : this.#lost(down);
     };
@@ -298,7 +299,7 @@ export class RoutedSubscription implements EncodedSubscription {
   #unsubscribeAll(): void {
     for (const { id, shard, forget } of this.#byShard.values()) {
       forget();
-      this.#parts.streams.service.tell(shard, "end", id);
+      this.#parts.streams.service.notify(shard, "end", id);
     }
     this.#byShard.clear();
     this.#moved = undefined;

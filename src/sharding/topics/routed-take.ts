@@ -132,6 +132,6 @@ class RoutedTake implements EncodedPoll {
   }
 
   #endWaits(): void {
-    for (const shard of this.#shards) this.#parts.streams.service.tell(shard, "end", this.#id);
+    for (const shard of this.#shards) this.#parts.streams.service.notify(shard, "end", this.#id);
   }
 }

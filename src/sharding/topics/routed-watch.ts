@@ -22,12 +22,12 @@ export function routedWatch(
       const isMoving = routes.held(topicId) !== undefined;
       return isMoving ? void routes.at(find, begin) : watcher.ended();
     });
-    ends.push(forget, () => streams.service.tell(shard, "end", id));
-    streams.service.tell(shard, "watch", id, topicId);
+    ends.push(forget, () => streams.service.notify(shard, "end", id));
+    streams.service.notify(shard, "watch", id, topicId);
   };
   const begin = async (topic: Topic | undefined): Promise<void> => {
     if (isOver) return;
-    const isDown = shardsOfTopic(topic).some((shard) => links.to(shard) === undefined);
+    const isDown = shardsOfTopic(topic).some((shard) => links.linkToken(shard) === undefined);
     if (topic === undefined || isDown) watcher.ended();
     else shardsOfTopic(topic).forEach(watchOn);
   };

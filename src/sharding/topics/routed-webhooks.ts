@@ -10,7 +10,7 @@ import type { TopicLocation } from "./topic-place.ts";
 
 export function serveWebhookCalls({
   links,
-  webhooks: { own },
+  webhooks: { localStore: own },
 }: TopicParts): LinkService<WebhookStore> {
   return links.offer<WebhookStore>("webhooks", {
     list: (_from, namespaceId) => own.list(namespaceId),

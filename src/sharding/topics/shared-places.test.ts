@@ -16,7 +16,7 @@ test("any process publishes to a topic on any shard, even while the topic moves"
       offsets.push(world.eventsAt(1).publish(event(`${offsets.length}`)));
       await world.pass(1);
     }
-    assert.equal(await world.moved(), undefined);
+    assert.equal(await world.waitForMove(), undefined);
   }
   const stored = (await world.done(Promise.all(offsets))).map(({ offset }) => offset);
   assert.deepEqual(stored, [...offsets.keys()]);

@@ -64,7 +64,7 @@ export class TopicLocations {
         if (key === undefined) return;
         model.dispatcher.open.key = Buffer.from(key);
         this.#upgraded.add(from);
-        this.#service.tell(from, "upgraded");
+        this.#service.notify(from, "upgraded");
       },
       upgraded: (from) => void this.#upgraded.add(from),
       put: (_from, place) => this.#take(place),
@@ -122,7 +122,7 @@ export class TopicLocations {
   runsEarlierRelease(shard: number): boolean {
     const { links, isCopy } = this.#parts;
     if (shard === links.own || isCopy === true) return false;
-    return links.to(shard) !== undefined && !this.#upgraded.has(shard);
+    return links.linkToken(shard) !== undefined && !this.#upgraded.has(shard);
   }
 
   /**
@@ -153,8 +153,8 @@ export class TopicLocations {
     const topic = this.byId(topicId);
     this.version++;
     for (const other of this.#parts.links.others) {
-      if (topic === undefined) this.#service.tell(other, "remove", topicId);
-      else this.#service.tell(other, "put", locationOfTopic(topic));
+      if (topic === undefined) this.#service.notify(other, "remove", topicId);
+      else this.#service.notify(other, "put", locationOfTopic(topic));
     }
   }
 
@@ -166,7 +166,7 @@ export class TopicLocations {
     if (String(hold) === String(this.#hold)) return;
     this.#hold = hold;
     for (const each of [META_SHARD, ...this.#parts.links.others])
-      this.#service.tell(each, "hold", hold);
+      this.#service.notify(each, "hold", hold);
   }
 
   /** Resolves when the calls that are now running on the topic have finished in all processes. */
@@ -190,18 +190,18 @@ export class TopicLocations {
 
   #sendAll(other: number): void {
     const { catalog, dispatcher } = this.#parts.model;
-    this.#service.tell(
+    this.#service.notify(
       other,
       "all",
       Array.from(catalog.topics(), locationOfTopic),
       dispatcher.open.key,
     );
-    this.#service.tell(other, "hold", this.#hold);
+    this.#service.notify(other, "hold", this.#hold);
   }
 
   #takeAll(places: readonly TopicLocation[]): void {
     this.version++;
-    for (const each of [this.#byId, this.#byName, this.#routes.placed]) each.clear();
+    for (const each of [this.#byId, this.#byName, this.#routes.remoteTopics]) each.clear();
     for (const place of places) this.#take(place);
   }
 
@@ -209,7 +209,7 @@ export class TopicLocations {
     this.#forget(place.id);
     this.#byId.set(place.id, place);
     this.#byName.set(`${place.namespaceId} ${place.name}`, place);
-    if (isRemoteTopic(place)) this.#routes.placed.set(place.id, place);
+    if (isRemoteTopic(place)) this.#routes.remoteTopics.set(place.id, place);
   }
 
   #forget(topicId: number): void {
@@ -219,7 +219,7 @@ export class TopicLocations {
     const name = `${place.namespaceId} ${place.name}`;
     if (this.#byName.get(name) === place) this.#byName.delete(name);
     this.#byId.delete(topicId);
-    this.#routes.placed.delete(topicId);
+    this.#routes.remoteTopics.delete(topicId);
   }
 }
 

@@ -48,7 +48,7 @@ test("the monitor's results do not depend on the topics' shards", async (t) => {
     newest: await allPages((after) => monitor.deadLetters({ limit: 4, after })),
     oldest: await allPages((after) => monitor.deadLetters({ limit: 2, order: "oldest", after })),
     errors: await monitor.deadErrors({}),
-    life: await monitor.life("b", "b-7"),
+    life: await monitor.eventDetails("b", "b-7"),
     wrong: await monitor.search({ topic: "b", group: "none" }).catch(String),
   });
   const before = await world.done(shown());
@@ -91,7 +91,7 @@ test("a task counts the events of a step whose reply was lost", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   await world.publish("t", 700, { in: 1e7 });
-  const { own } = world.all.engine(1).monitors;
+  const { local: own } = world.all.engine(1).monitors;
   const step = own.step.bind(own);
   own.step = (task) => step(task).finally(() => world.all.kill(1));
   const monitor = world.all.engine(0).monitors.of("global");

@@ -61,7 +61,7 @@ type Reads = LinkService<{ read(name: Name, args: readonly unknown[]): unknown }
 export function serveTopicReads({ links, monitors, shard }: TopicParts): Reads {
   return links.offer("topic reads", {
     read: async (_from, name, args) => {
-      const result: unknown = await Reflect.apply(monitors.own[name], monitors.own, args);
+      const result: unknown = await Reflect.apply(monitors.local[name], monitors.local, args);
       await shard.tipDurable();
       return result;
     },

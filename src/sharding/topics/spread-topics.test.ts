@@ -34,7 +34,7 @@ test("a RESP transaction changes topics on their shards, from any process", asyn
       world.events.eventState(to, "next"),
     ];
     assert.deepEqual(await world.done(Promise.all(states)), ["acknowledged", "ready"], `Case ${n}`);
-    assert.deepEqual([world.shardOf(from), world.shardOf(to), inbox.told], [1, 2, []]);
+    assert.deepEqual([world.shardOf(from), world.shardOf(to), inbox.notifications], [1, 2, []]);
   }
 });
 

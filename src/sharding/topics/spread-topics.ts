@@ -109,7 +109,7 @@ export class ShardedTopics {
     this.placer = new TopicPlacer({ ...shared, mover, loads });
     this.events = streams.routed = calls.routed = routedEvents(routing, parts.events);
     parts.webhooks.store = routedWebhooks(routing, webhookCalls);
-    parts.monitors.spreadOver(new ShardedTopicReads({ ...routing, reads }));
+    parts.monitors.useShardedReads(new ShardedTopicReads({ ...routing, reads }));
   }
 
   /**
@@ -133,7 +133,7 @@ export class ShardedTopics {
   }
 
   /** Applies isAway() to the topic of a delivery. */
-  isDeliveryAway(deliveryId: string): boolean {
+  isDeliveryRemote(deliveryId: string): boolean {
     const topic = this.places.byId(unverifiedDeliveryOrigin(deliveryId)?.topicId ?? 0);
     if (topic === undefined) return this.#parts.links.own !== META_SHARD;
     return this.isAway(topicRef(topic.namespaceId, topic.name));

@@ -61,7 +61,7 @@ export class TopicCalls {
         const all = events.inNamespace(() => stillThere(namespaceId));
         const shown = new Set(topics);
         const own = topics === undefined ? all : all.withTopics((topic) => shown.has(topic));
-        return this.here(own, name, args);
+        return this.runLocally(own, name, args);
       },
       route: (...[, namespaceId, name, args]) => {
         return methodInvoker(name)(
@@ -87,7 +87,7 @@ export class TopicCalls {
    * Runs a call on this shard, after the transactions that are prepared on its topics have
    * finished.
    */
-  here(events: EventsService, name: TopicCallName, args: readonly unknown[]): unknown {
+  runLocally(events: EventsService, name: TopicCallName, args: readonly unknown[]): unknown {
     const { heldTopics, model } = this.#parts;
     const call = (): unknown => Reflect.apply(events[name], events, args);
     // A publish that has begun can still be blocked by a transaction: see
@@ -98,7 +98,7 @@ export class TopicCalls {
       });
     };
     const run = name.startsWith("publish") ? publish : call;
-    if (heldTopics?.isCalm !== false) return run();
+    if (heldTopics?.isIdle !== false) return run();
     const namespaceId = events.scope.namespaceId();
     const idOf = (topic: string) => model.catalog.find(topicRef(namespaceId, topic))?.id ?? [];
     const answered =

@@ -20,7 +20,7 @@ test("a move to a full disk fails, and the topic keeps working on its source", a
   const { inbox } = await world.subscribe({ topic: "t", group: "g" });
   world.all.storages[2]?.disk.failNext("write", "ENOSPC");
   world.all.shards(0).moveTopic({ namespace: "global", topic: "t", shard: 2 });
-  assert.match((await world.moved()) ?? "", /^Topic t was not moved: /);
+  assert.match((await world.waitForMove()) ?? "", /^Topic t was not moved: /);
   await world.publish("t", 1);
   await world.pass(20);
   assert.deepEqual([world.shardOf("t"), inbox.ids], [1, ["t-0"]]);

@@ -150,7 +150,7 @@ export class TopicCopier {
       close: (_from, topicId) => {
         const close = () => this.#close(topicId);
         const held = parts.heldTopics;
-        return held?.isCalm === false ? held.whenFree([topicId], close) : close();
+        return held?.isIdle === false ? held.whenFree([topicId], close) : close();
       },
       receive: (...[, source, moving, topic]) => this.#receive(source, moving, topic),
       pull: (_from, source, isFinal) => {
@@ -323,12 +323,12 @@ export class TopicCopier {
       if (value === undefined || !key.startsWith(blocks)) continue;
       const partition = copy.partition(readKeyU16(key, blocks.length));
       const block = new Block(value, blockKeyOffset(key));
-      model.dedup.arrived(shard.tip, copy, { partition, block });
+      model.dedup.indexMovedBlock(shard.tip, copy, { partition, block });
     }
   }
 
   async #execute(operation: (tx: Transaction) => void): Promise<void> {
-    await this.#parts.shard.room();
+    await this.#parts.shard.backpressure();
     await this.#parts.shard.execute(operation);
   }
 

@@ -47,7 +47,7 @@ test("publishes wait for a copy that falls behind, and none is lost", async (t) 
     assert.ok(count < 2_000, "The copy never catches up");
     await world.publish("t", 20, { from: count, bytes: 100_000 });
   }
-  assert.equal(await world.moved(), undefined);
+  assert.equal(await world.waitForMove(), undefined);
   assert.equal((await world.publish("t", count)).duplicates, count);
 });
 
@@ -88,7 +88,7 @@ test("a deleted topic is removed from its shard, even if the shard was down", as
   assert.ok(await world.done(world.events.deleteTopic("b")));
   await world.all.restart(2);
   assert.deepEqual(world.blockCounts(), [0, 0, 0]);
-  assert.equal(inbox.told.at(-1), "ended: Topic a was deleted");
+  assert.equal(inbox.notifications.at(-1), "ended: Topic a was deleted");
   assert.equal((await world.publish("b", 1)).published, 1);
 });
 

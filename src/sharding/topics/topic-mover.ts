@@ -84,14 +84,14 @@ export class TopicMover {
     const { model, links, shard, routes, places } = parts;
     this.#parts = parts;
     for (const topic of Array.from(model.catalog.topics())) {
-      if (isRemoteTopic(topic)) routes.placed.set(topic.id, locationOfTopic(topic));
+      if (isRemoteTopic(topic)) routes.remoteTopics.set(topic.id, locationOfTopic(topic));
       if (!topic.isWhole) void this.#tidyUp(topic.id);
     }
     links.onUp((other) => void this.#sendTopics(other));
     links.onDown((other) => this.#complete.delete(other));
     model.onTopicRemoved = ({ id }) => {
       places.changed(id);
-      if (!routes.placed.has(id)) return;
+      if (!routes.remoteTopics.has(id)) return;
       void parts.tasks
         .retryUntilDone("Removing a topic", () => shard.tipDurable())
         .then(() => this.#removed(id));
@@ -129,7 +129,7 @@ export class TopicMover {
     const create = async (): Promise<void> => {
       await shard.tipDurable().catch(() => {});
       if (created === undefined || model.catalog.byId(topicId) !== created) return;
-      routes.placed.set(topicId, locationOfTopic(created));
+      routes.remoteTopics.set(topicId, locationOfTopic(created));
       await copies.service.call(to, "create", this.#asNew(created)).catch(() => {
         this.#complete.delete(to);
         return this.#sendTopics(to);
@@ -203,7 +203,7 @@ export class TopicMover {
     this.#times.clear();
     await awaitWithTimeout(clock, DRAIN_MS.needed, places.rejoined([from, to]));
     if (times.size > 0)
-      for (const each of [from, to]) copies.service.tell(each, "giveTimes", times);
+      for (const each of [from, to]) copies.service.notify(each, "giveTimes", times);
     places.hold(undefined);
   }
 
@@ -269,8 +269,9 @@ export class TopicMover {
     }
     await shard.tipDurable();
     const now = model.catalog.byId(topicId);
-    if (now !== undefined && isRemoteTopic(now)) routes.placed.set(topicId, locationOfTopic(now));
-    else routes.placed.delete(topicId);
+    if (now !== undefined && isRemoteTopic(now))
+      routes.remoteTopics.set(topicId, locationOfTopic(now));
+    else routes.remoteTopics.delete(topicId);
     places.changed(topicId);
   }
 
@@ -293,9 +294,9 @@ export class TopicMover {
 
   #removed(topicId: number): void {
     const { routes, model } = this.#parts;
-    const place = routes.placed.get(topicId);
+    const place = routes.remoteTopics.get(topicId);
     if (place === undefined || model.catalog.byId(topicId) !== undefined) return;
-    routes.placed.delete(topicId);
+    routes.remoteTopics.delete(topicId);
     for (const shard of shardsOfTopic(place)) void this.#sendTopics(shard);
   }
 
@@ -303,8 +304,8 @@ export class TopicMover {
   async #sendTopics(shard: number): Promise<void> {
     const { links, routes, copies, model, shard: meta } = this.#parts;
     const tell = async (): Promise<void> => {
-      if (shard === META_SHARD || links.to(shard) === undefined) return;
-      const own = (topicsByShard(routes.placed.values()).get(shard) ?? []).map((place) => {
+      if (shard === META_SHARD || links.linkToken(shard) === undefined) return;
+      const own = (topicsByShard(routes.remoteTopics.values()).get(shard) ?? []).map((place) => {
         const kept = keptOn({ ...place, keyless: place.isKeyless }, shard);
         const mayLack = !this.#complete.has(shard) && place.homes === undefined;
         const topic = mayLack ? model.catalog.byId(place.id) : undefined;

@@ -18,8 +18,8 @@ export interface EventParts {
   readonly model: EventsModel;
   /** The local events service, which does not route to other shards. */
   readonly events: EventsService;
-  readonly monitors: Pick<MonitorService, "own" | "spreadOver">;
-  readonly webhooks: Pick<Webhooks, "own" | "store" | "suspend" | "resume">;
+  readonly monitors: Pick<MonitorService, "local" | "useShardedReads">;
+  readonly webhooks: Pick<Webhooks, "localStore" | "store" | "suspend" | "resume">;
   readonly metrics: EngineMetrics;
 }
 

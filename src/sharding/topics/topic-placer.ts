@@ -77,7 +77,7 @@ export class TopicPlacer {
     };
     // The previous release sends all event changes of its transactions to the meta shard, so their
     // topics must move here.
-    model.catalog.onAway = ({ id }) => {
+    model.catalog.onRemote = ({ id }) => {
       if (parts.places.isUpgrading) this.#bring(id, META_SHARD).catch(() => {});
     };
   }
@@ -149,11 +149,13 @@ export class TopicPlacer {
    * Moves all topics off the shards that are not in `shards`, except the meta shard. Rejects if
    * that is not possible now.
    */
-  async gatherOn(shards: readonly number[]): Promise<void> {
+  async evacuateTo(shards: readonly number[]): Promise<void> {
     const { routes, mover, loadBalancer } = this.#parts;
     // A move in progress may have a drained shard as its target.
     await mover.idle();
-    for (const { id: topicId, homes, away = META_SHARD } of Array.from(routes.placed.values())) {
+    for (const { id: topicId, homes, away = META_SHARD } of Array.from(
+      routes.remoteTopics.values(),
+    )) {
       for (const shard of new Set(homes ?? [away])) {
         if (shard === META_SHARD || shards.includes(shard)) continue;
         const to = this.#whyStays(topicId) ? META_SHARD : loadBalancer.leastLoadedOf(shards);
@@ -243,7 +245,7 @@ export class TopicPlacer {
 
   #poll(): void {
     const { clock, model } = this.#parts;
-    this.newTopics.look();
+    this.newTopics.retryMoves();
     for (const ids of [this.#bound, this.#consolidated]) {
       for (const id of ids) if (!model.catalog.byId(id)) ids.delete(id);
     }

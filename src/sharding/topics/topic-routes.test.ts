@@ -24,8 +24,8 @@ test("a hold delays new calls on its topic in order, and can wait for running ca
   run("get", [a]);
   run("list", undefined);
   run("other", [b], true);
-  assert.ok(await world.all.waits(routes.drained(must(a).id)));
-  assert.ok(!(await world.all.waits(routes.drained(must(b).id))));
+  assert.ok(await world.all.isPending(routes.drained(must(a).id)));
+  assert.ok(!(await world.all.isPending(routes.drained(must(b).id))));
   end();
   assert.deepEqual(ran, ["ack", "other"]);
   routes.release();

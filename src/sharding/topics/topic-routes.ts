@@ -36,7 +36,7 @@ export class TopicRoutes {
   /**
    * The durably stored locations of the topics that are at least partly outside of the meta shard.
    */
-  readonly placed = new Map<number, TopicLocation>();
+  readonly remoteTopics = new Map<number, TopicLocation>();
   /**
    * The pending creations of new topics on other shards, by topic id. Only the meta shard has any.
    */
@@ -54,7 +54,9 @@ export class TopicRoutes {
 
   /** The shards other than the meta shard that have topics. */
   get others(): readonly number[] {
-    return [...topicsByShard(this.placed.values()).keys()].filter((shard) => shard !== META_SHARD);
+    return [...topicsByShard(this.remoteTopics.values()).keys()].filter(
+      (shard) => shard !== META_SHARD,
+    );
   }
 
   /**

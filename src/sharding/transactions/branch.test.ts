@@ -33,7 +33,7 @@ test("BEGIN EXCLUSIVE holds the keys of all shards, until it is idle for too lon
   const holder = all.connect(1);
   await holder.call("BEGIN EXCLUSIVE");
   const set = all.connect(2).call(`SET ${c} 1`);
-  assert.ok(await all.waits(set));
+  assert.ok(await all.isPending(set));
   await all.time.advance(1_100);
   assert.equal(await set, "OK");
 });

@@ -132,7 +132,7 @@ export class Branch {
     this.#open = open;
     this.admission.setTransaction(open);
     this.#host.open.set(open.id, this);
-    await routes.reached(open.version);
+    await routes.whenVersion(open.version);
     this.#stillOpen(open);
     const wanted = request.isExclusive === true ? allKeys : request.lock;
     open.lock = wanted && locks.take(wanted);
@@ -167,7 +167,7 @@ export class Branch {
     transaction?.checkAtCommit(() => this.admission.checkSlotMap(open.version, open));
     if (open.isExclusive !== true) return this.#awaitPredecessor(open);
     // An exclusive transaction that times out loses its lock, and continues optimistically.
-    void shard.turns.exclusive?.ended.then(() => open.isEnding || this.#unlock(open));
+    void shard.retryPriorities.exclusive?.ended.then(() => open.isEnding || this.#unlock(open));
   }
 
   /**
@@ -236,7 +236,7 @@ export class Branch {
     const lock = this.#open?.lock;
     if (lock === undefined) throw abortedError("it held its keys for too long");
     this.keepAlive();
-    return this.#host.locks.as(lock, run);
+    return this.#host.locks.asHolder(lock, run);
   }
 
   /**
@@ -253,7 +253,7 @@ export class Branch {
   async #prepare(decider: number, holdsNothing: boolean, onLocked: () => void) {
     const { open: own, transaction } = this.#ending();
     for (let left = holdsNothing && !own.lock ? PRIORITIES_AWAITED_MAX : 0; left > 0; left--) {
-      const turn = transaction.turnInTheWay;
+      const turn = transaction.blockingRetry;
       if (turn === undefined) break;
       await turn.ended;
       this.#stillOpen(own);
@@ -278,7 +278,7 @@ export class Branch {
     const { open, transaction } = this.#ending();
     const { results } = this;
     const isAlone = among === undefined && open.lock === undefined;
-    const isInDoubt = (): boolean => open.inDoubtReads?.concern(transaction, open.rows) === true;
+    const isInDoubt = (): boolean => open.inDoubtReads?.affect(transaction, open.rows) === true;
     if (isAlone && (transaction.hasWrites || request.isAligned === true || !isInDoubt())) {
       // The commit must wait for prepared transactions that hold rows which this transaction has
       // read. Nothing is ever prepared on the meta shard.
@@ -296,8 +296,10 @@ export class Branch {
     const { hasWrites } = transaction;
     const { place } = await this.#end(request, (operation, _open, lock) => {
       // A read-only branch writes no record, so it succeeds even on a full disk.
-      if (hasWrites) locks.as(lock, () => shard.run(operation));
-      const durable = hasWrites ? shard.tipDurable() : this.#host.prepared.tryOut(operation);
+      if (hasWrites) locks.asHolder(lock, () => shard.run(operation));
+      const durable = hasWrites
+        ? shard.tipDurable()
+        : this.#host.prepared.validateReadOnly(operation);
       if (open.purpose === "move") {
         // Keep the lock until the write is durable. Readers would otherwise find a moved key
         // missing.
@@ -336,7 +338,7 @@ export class Branch {
       await lock.granted;
       if (!open.rows.isEmpty) await this.#claim(open, open.rows);
       const waitsForRoom = transaction.hasWrites && !transaction.holdsWrites;
-      if (waitsForRoom) await shard.room();
+      if (waitsForRoom) await shard.backpressure();
       this.#stillOpen(open);
       const claim = needed.stampClaim;
       const stamp = offered !== undefined && offered.claim > claim ? offered.bytes : open.stamp;
@@ -346,7 +348,7 @@ export class Branch {
         let result: ReturnType<typeof operation> | undefined;
         const apply = (tx: Transaction): void => void (result = operation(tx));
         const stored = () => namespaces.assuming(assumedPaths, () => store(apply, open, lock));
-        const run = () => shard.stamps.as(stamp, stored);
+        const run = () => shard.stamps.withStamp(stamp, stored);
         await (open.purpose === "move" ? withoutQuotas(shard, run) : run());
         return result as ReturnType<typeof operation>;
       });
@@ -365,7 +367,7 @@ export class Branch {
     if (this.#host.links.own === META_SHARD) return;
     const { open, transaction } = this.#ending();
     const { reading, writing } = open.rows;
-    transaction.showRows(reading, writing);
+    transaction.reportRows(reading, writing);
     if (open.claimsAll === true) reading.deleteRange(allDocumentRows.start, allDocumentRows.end);
   }
 

@@ -114,11 +114,11 @@ export class Branches {
         return isCommitted === undefined ? prepared.resolve(id) : prepared.finish(id, isCommitted);
       },
       fetch: async (...[, namespaceId, keys, version]) => {
-        await routes.reached(version);
+        await routes.whenVersion(version);
         await host.fetch(namespaceId, keys);
       },
       fetchMap: async (_from, namespaceId, version) => {
-        await routes.reached(version);
+        await routes.whenVersion(version);
         await host.maps.fetch(namespaceId);
       },
       stampOf: async (_from, token) => (await host.openSession().outcomeOf(token)).stamp,
@@ -140,7 +140,7 @@ export class Branches {
     if (known !== undefined) return known;
     const branch = new Branch(this.#host, session ?? this.#host.openSession(), process);
     if (session === undefined) branch.session.owner = `a client of shard ${process}`;
-    branch.admission.onMoved = (id) => this.service.tell(process, "moved", id);
+    branch.admission.onMoved = (id) => this.service.notify(process, "moved", id);
     this.#all[process]?.set(client, branch);
     this.#clients.set(branch.session.keysContext, [process, client]);
     this.#clients.set(branch.session.context.sessionKey, [process, client]);
@@ -184,7 +184,8 @@ async function operate(
 ): Promise<unknown> {
   const { session } = branch;
   const { namespace, name, args } = request;
-  const ready = routes.reached(request.version) ?? (request.isWrite ? session.room() : undefined);
+  const ready =
+    routes.whenVersion(request.version) ?? (request.isWrite ? session.room() : undefined);
   if (ready !== undefined) await ready;
   if (session.namespaceName !== namespace) session.enterNamespace(namespace);
   session.assumed = request.assumed;
@@ -210,7 +211,7 @@ async function watch(
   { namespace, key, version }: WatchRequest,
 ): Promise<void> {
   const gone = new Promise<void>((resolve) => (branch.onClose = resolve));
-  await routes.reached(version);
+  await routes.whenVersion(version);
   branch.session.enterNamespace(namespace);
   // Wait until earlier writes are durable, so that they are part of the watch's initial value.
   const need = { keys: [], entries: [key], isWrite: false, version };

@@ -88,7 +88,7 @@ export class CommandAdmission {
   }
 
   /** Returns whether a command can skip admit(), because nothing is locked or moving. */
-  isCalm(version: number): boolean {
+  canSkipAdmit(version: number): boolean {
     const {
       locks,
       routes: { map },
@@ -126,7 +126,7 @@ export class CommandAdmission {
     // A transaction that reads from its snapshot need not wait for locks.
     const isFree = (open !== undefined && !open.mayMiss) || locks.isFree(lock);
     if (fetched === undefined && isFree) return go();
-    return Promise.resolve(fetched).then(() => locks.inTurn(lock, go)) as Promise<Awaited<T>>;
+    return Promise.resolve(fetched).then(() => locks.withLock(lock, go)) as Promise<Awaited<T>>;
   }
 
   /**

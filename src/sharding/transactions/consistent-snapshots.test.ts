@@ -84,10 +84,10 @@ test("a process that hangs during a round delays the writes of others only brief
   const db = await start(t);
   const { all } = db;
   const { links } = all.shards(0);
-  const link = links.to(2) as { call(name: string, args: unknown[]): unknown };
+  const link = links.linkToken(2) as { call(name: string, args: unknown[]): unknown };
   const call = link.call.bind(link);
   const pausing = t.mock.method(link, "call", (name: string, args: unknown[]) => {
-    if (name === "snapshots.take") all.lives[2]?.clock.pause();
+    if (name === "snapshots.take") all.processes[2]?.clock.pause();
     return call(name, args);
   });
   const reading = transact(db, retryableWriteFields(1, 0), [{ find: "b1" }, { find: "b2" }]);
@@ -96,7 +96,7 @@ test("a process that hangs during a round delays the writes of others only brief
   const since = all.time.monotonic();
   await db.run(increment("b1"), 1);
   assert.ok(all.time.monotonic() - since <= 110);
-  all.lives[2]?.clock.resume();
+  all.processes[2]?.clock.resume();
   const [first = {}] = await all.until(reading);
   assert.deepEqual(cursorBatchOf(first), [{ _id: 0, n: 1 }], "the round is repeated");
 });

@@ -108,7 +108,7 @@ export class ConsistentSnapshots {
       const shards = taken
         .then((each) => this.#complete(round, each))
         .finally(() => {
-          for (const shard of this.#linked) this.#service.tell(shard, "end", round);
+          for (const shard of this.#linked) this.#service.notify(shard, "end", round);
         });
       this.#next = { ids, shards };
     }
@@ -130,7 +130,7 @@ export class ConsistentSnapshots {
         taken.set(shard, await this.#service.call(shard, "take", round, ids, delayMs));
       };
       await allSettledOrThrow(shards.map((shard) => take(shard).catch(noShards)));
-      for (const shard of shards) this.#service.tell(shard, "resume");
+      for (const shard of shards) this.#service.notify(shard, "resume");
       if (clock.monotonic() - start < USABLE_PART * delayMs) return taken;
     }
     return new Map();
@@ -157,7 +157,7 @@ export class ConsistentSnapshots {
     this.#end(round);
     const members = ids.flatMap((id) => open.get(id)?.renewSnapshot() ?? []);
     const state = shard.begin();
-    state.snapshot.stay();
+    state.snapshot.pin();
     this.#parts.set(round, { state, members });
     this.#beginDelay(delayMs);
     return prepared.deciders.filter(([id]) => !state.lacks(preparedKind + id));

@@ -21,10 +21,10 @@ test("COMMIT succeeds although a shard that it has not used loses a write", asyn
   const { disk } = must(all.storages[1]);
   let failWrite = (): void => {};
   const failing = new Promise<void>((resolve) => (failWrite = resolve));
-  t.mock.method(disk, "passTurns", () => failing);
+  t.mock.method(disk, "yieldMicrotasks", () => failing);
   disk.failNext("write", "EIO");
   const lost = all.connect(1).call(`SET ${b} 1`);
-  assert.equal(await all.waits(lost), true);
+  assert.equal(await all.isPending(lost), true);
 
   // The transaction's snapshot of shard 1 contains the write that will be lost.
   const client = all.connect(1);

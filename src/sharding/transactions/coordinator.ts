@@ -45,7 +45,7 @@ export interface CoordinatorHost extends LocalShard {
   readonly branches: Branches;
   readonly snapshots: ConsistentSnapshots;
   /** Whether any documents are outside of the meta shard. */
-  hasSpreadDocuments(): boolean;
+  hasRemoteBuckets(): boolean;
   /** Returns an id that no process has used before. */
   newId(): string;
   newClient(): number;
@@ -158,12 +158,12 @@ export class Coordinator implements TransactionControl {
    * which reports the error.
    */
   ownerOfMap(namespace: string): number {
-    const id = this.idOf(namespace);
+    const id = this.namespaceIdOf(namespace);
     return id === undefined ? this.#host.links.own : this.map.ownerOfMap(id);
   }
 
   /** Returns a namespace's id, or undefined if it does not exist. */
-  idOf(namespace: string): number | undefined {
+  namespaceIdOf(namespace: string): number | undefined {
     return tryOrUndefined(() => this.branch.session.findNamespace(namespace).id);
   }
 
@@ -225,13 +225,13 @@ export class Coordinator implements TransactionControl {
    * consistent, which costs a round trip. Document queries need that, because they read too much to
    * pass validation while others write.
    */
-  begin(wantsExclusive = false, aligns = this.#host.hasSpreadDocuments()): Promise<void> {
+  begin(wantsExclusive = false, aligns = this.#host.hasRemoteBuckets()): Promise<void> {
     const { links, routes, snapshots } = this.#host;
-    return routes.pass(async () => {
+    return routes.runRouted(async () => {
       for (const shard of routes.map.shards) await links.whenUp(shard);
       const open = this.#start(routes.map, false);
       const all = new Set([...open.map.shards, links.own].toSorted((a, b) => b - a));
-      const shards = [...all].filter((shard) => links.to(shard) !== undefined);
+      const shards = [...all].filter((shard) => links.linkToken(shard) !== undefined);
       // While slots move, an exclusive lock would block the fetching of keys from their former
       // shards.
       const isExclusive = wantsExclusive && !open.map.isMoving;
@@ -289,7 +289,7 @@ export class Coordinator implements TransactionControl {
    * Validates and ends the branches on all shards except `writers`. This is serializable once the
    * transaction holds all its locks, and lets a single writer commit without preparing.
    */
-  async keepOnly(writers: Pick<ReadonlySet<number>, "has">): Promise<void> {
+  async releaseReaders(writers: Pick<ReadonlySet<number>, "has">): Promise<void> {
     const open = this.#open;
     if (open === undefined) return;
     const end = async (shard: number): Promise<void> => {
@@ -305,7 +305,7 @@ export class Coordinator implements TransactionControl {
   }
 
   /** Runs an operation on the local shard, and discards its writes. */
-  tryOut(change: (tx: Transaction) => void): void {
+  dryRun(change: (tx: Transaction) => void): void {
     const { now, tip } = this.#host.shard;
     trials.run(now, tip, change);
   }
@@ -386,7 +386,7 @@ export class Coordinator implements TransactionControl {
     this.#isClosed = true;
     this.#open?.abandon();
     this.#open = undefined;
-    for (const shard of this.#reached) this.#service.tell(shard, "close", this.client);
+    for (const shard of this.#reached) this.#service.notify(shard, "close", this.client);
     this.#reached.clear();
   }
 

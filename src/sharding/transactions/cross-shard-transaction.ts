@@ -85,7 +85,7 @@ export class CrossShardTransaction {
 
   /** Begins the branch on a shard. For an EXEC, it returns whether a watched key has changed. */
   beginOn(shard: number, how: BeginOptions): Promise<boolean> {
-    const link = this.#host.links.to(shard);
+    const link = this.#host.links.linkToken(shard);
     if (link === undefined) throw shardDownError(shard);
     this.links.set(shard, link);
     const request = { ...how, id: this.id, version: this.map.version };
@@ -95,7 +95,7 @@ export class CrossShardTransaction {
   /** Returns whether the shard has a branch, and its link has stayed up since the branch began. */
   isIntact(shard: number): boolean {
     const link = this.links.get(shard);
-    return link !== undefined && link === this.#host.links.to(shard);
+    return link !== undefined && link === this.#host.links.linkToken(shard);
   }
 
   /** Resets the idle timeouts of all branches, unless that was done recently. */
@@ -105,7 +105,8 @@ export class CrossShardTransaction {
     if (now - this.#keptAliveAt < KEEP_ALIVE_MS) return;
     this.#keptAliveAt = now;
     for (const each of this.links.keys()) {
-      if (links.to(each) !== undefined) this.#service.tell(each, "keepAlive", this.#client);
+      if (links.linkToken(each) !== undefined)
+        this.#service.notify(each, "keepAlive", this.#client);
     }
   }
 
@@ -249,6 +250,6 @@ export class CrossShardTransaction {
 
   #rollBackBranch(shard: number): void {
     this.links.delete(shard);
-    this.#service.tell(shard, "rollback", this.#client);
+    this.#service.notify(shard, "rollback", this.#client);
   }
 }

@@ -15,12 +15,12 @@ async function halfSeen(t: TestContext, before: (key: string) => string[]) {
   await all.until(client.pipeline(...before(c)));
   void writer.call(`MSET ${b} 1 ${c} 1`);
   while (all.keyCounts()[1] === 0) await all.time.advance(0.1);
-  all.lives[3]?.clock.pause();
+  all.processes[3]?.clock.pause();
   assert.equal(await all.until(all.connect(1).call(`GET ${b}`)), "1");
   const commit = async (): Promise<string> => {
     const answer = client.call("COMMIT");
     await all.time.advance(50);
-    all.lives[3]?.clock.resume();
+    all.processes[3]?.clock.resume();
     return String(await all.until(answer));
   };
   return { all, c, client, commit };

@@ -29,7 +29,7 @@ export class InDoubtReads {
   }
 
   /** Returns whether the transaction may have read rows that a prepared transaction writes. */
-  concern(transaction: InteractiveTransaction, rows: TransactionFootprint): boolean {
+  affect(transaction: InteractiveTransaction, rows: TransactionFootprint): boolean {
     // A transaction that has waited for retry priority, or runs long, has a snapshot that is newer
     // than the recorded locks.
     const hasMovedOn = transaction.readVersion > this.#index;

@@ -65,7 +65,7 @@ async function inDoubt(all: SimulatedShards) {
   await at(2).add(1, 5);
   await at(2).find({ _id: 2 });
   await at(2).insert({ _id: 4, name: "new" });
-  all.lives[1]?.clock.pause();
+  all.processes[1]?.clock.pause();
   const committed = commit().then(
     () => true,
     () => false,
@@ -87,8 +87,8 @@ for (const isRestarted of [false, true]) {
     await all.until(on(all, 2).insert({ _id: 5, name: "other" }));
     const duplicate = on(all, 2).insert({ _id: 6, name: "new" });
     const waiting = [on(all, 2).add(1, 1), on(all, 2).add(2, 1), duplicate];
-    for (const write of waiting) assert.ok(await all.waits(write));
-    all.lives[1]?.clock.resume();
+    for (const write of waiting) assert.ok(await all.isPending(write));
+    all.processes[1]?.clock.resume();
     await all.until(Promise.all([committed, ...waiting]));
     assert.match(String((await duplicate).failed[0]?.error), /duplicate key/);
     const { documents, session, find } = on(all, 2);
@@ -119,7 +119,7 @@ test("a feed that starts in the past has the unwatched writes of a prepared tran
   await all.time.advance(10);
   const from = all.time.now();
   const { committed } = await inDoubt(all);
-  all.lives[1]?.clock.resume();
+  all.processes[1]?.clock.resume();
   assert.ok(await all.until(committed));
   const { documents, session } = on(all, 2);
   const changes = await all.until(
@@ -141,8 +141,8 @@ test("a transaction that has read held documents conflicts when they change", as
   await reader.at(2).find({ _id: 1 });
   await reader.at(2).add(3, 1);
   const committed = reader.commit();
-  assert.ok(await all.waits(committed));
-  all.lives[1]?.clock.resume();
+  assert.ok(await all.isPending(committed));
+  all.processes[1]?.clock.resume();
   await assert.rejects(all.until(committed), { code: "CONFLICT" });
 });
 
@@ -151,7 +151,7 @@ test("a move cannot fence a bucket under a prepared write, also of a snapshot", 
   const { at, commit } = await all.until(begin(all));
   at(2).documents.useSnapshotIsolation(at(2).session.context);
   for (const shard of [1, 2]) await at(shard).add(1, 5);
-  all.lives[1]?.clock.pause();
+  all.processes[1]?.clock.pause();
   const committed = commit();
   await all.settle();
   const {
@@ -160,7 +160,7 @@ test("a move cannot fence a bucket under a prepared write, also of a snapshot", 
   } = all.engine(2).documents.shardParts.parts;
   const definition = must(catalog.find(shard.tip, on(all, 2).session.namespace.id, bucket));
   assert.throws(() => shard.run((tx) => catalog.save(tx, definition)), /locked by a cross-shard/);
-  all.lives[1]?.clock.resume();
+  all.processes[1]?.clock.resume();
   await all.until(committed);
 });
 
@@ -205,8 +205,8 @@ test("an update that is repeated after a prepared transaction is counted once", 
   const all = await start(t);
   await inDoubt(all);
   const added = on(all, 2).add(1, 1);
-  assert.ok(await all.waits(added));
-  all.lives[1]?.clock.resume();
+  assert.ok(await all.isPending(added));
+  all.processes[1]?.clock.resume();
   const { matched, modified, changedIds } = await all.until(added);
   assert.deepEqual({ matched, modified, changedIds }, { matched: 1, modified: 1, changedIds: [1] });
 });

@@ -38,11 +38,11 @@ test("releasing a waiting lock does not let later locks overtake earlier ones", 
   const second = locks.take(write("a"));
   const third = locks.take(write("a"));
   second.release();
-  assert.ok(!locks.as(third, () => locks.isFree(write("a"))));
-  assert.ok(locks.as(first, () => locks.isFree(write("a"))));
+  assert.ok(!locks.asHolder(third, () => locks.isFree(write("a"))));
+  assert.ok(locks.asHolder(first, () => locks.isFree(write("a"))));
   first.release();
   await third.granted;
-  assert.ok(locks.as(third, () => locks.isFree(write("a"))));
+  assert.ok(locks.asHolder(third, () => locks.isFree(write("a"))));
 });
 
 test("lockCovers() requires every name, and a write lock for writes", () => {

@@ -125,7 +125,7 @@ export class KeyLocks {
   }
 
   /** Calls `run` as the holder of `lock`, so that the lock does not block its operations. */
-  as<T>(lock: KeyLock, run: () => T): T {
+  asHolder<T>(lock: KeyLock, run: () => T): T {
     const outer = this.#own;
     this.#own = lock;
     try {
@@ -136,11 +136,11 @@ export class KeyLocks {
   }
 
   /** Waits for a lock, calls `run`, and releases the lock as soon as `run` returns. */
-  async inTurn<T>(request: LockRequest, run: () => T | Promise<T>): Promise<T> {
+  async withLock<T>(request: LockRequest, run: () => T | Promise<T>): Promise<T> {
     const lock = this.take(request);
     await lock.granted;
     try {
-      return this.as(lock, run);
+      return this.asHolder(lock, run);
     } finally {
       lock.release();
     }
@@ -157,7 +157,7 @@ export class KeyLocks {
   /** Throws RowsLockedError unless the keys are free. It is for operations, which cannot wait. */
   require(request: LockRequest): void {
     if (request.names?.length === 0 || this.isFree(request)) return;
-    throw new RowsLockedError((run) => this.inTurn(request, run));
+    throw new RowsLockedError((run) => this.withLock(request, run));
   }
 
   #earlier(request: LockRequest): Set<Entry> {

@@ -18,12 +18,12 @@ async function inDoubt(t: TestContext, ...commands: (string | string[])[]) {
   await createMaps(all);
   const client = await connectToNamespace(all, "m2");
   await client.pipeline("BEGIN", ...commands, `SET ${all.keyOn(1)} 1`);
-  all.lives[1]?.clock.pause();
+  all.processes[1]?.clock.pause();
   const commit = client.call("COMMIT");
   await all.settle();
   await all.restart(2, "power loss");
   const waits = async (command: string | string[]): Promise<boolean> => {
-    return all.waits((await connectToNamespace(all, "m2", 3)).call(command));
+    return all.isPending((await connectToNamespace(all, "m2", 3)).call(command));
   };
   return { all, commit, waits };
 }
@@ -37,7 +37,7 @@ test("a prepared entry keeps ranges waiting, but not other entries", async (t) =
   const { all, commit, waits } = await inDoubt(t, "ZINC.I64 a 1");
   assert.deepEqual([await waits("ZSET b 1"), await waits("ZINC.I64 a 1")], [false, true]);
   assert.ok(await waits("ZGETRANGE * *"));
-  all.lives[1]?.clock.resume();
+  all.processes[1]?.clock.resume();
   assert.equal(await all.until(commit), "OK");
   assert.equal(await all.until(all.engine(0).zmap("m2").i64.get("a")), 2n);
 });
@@ -51,7 +51,7 @@ test("a later stamp cannot commit before a prepared stamp", async (t) => {
   const { all, waits } = await inDoubt(t, versionstampCommand("a"));
   const param = Buffer.alloc(14);
   assert.ok(
-    await all.waits(all.engine(0).zmap("m2").mutate("b", "SET_VERSIONSTAMPED_VALUE", param)),
+    await all.isPending(all.engine(0).zmap("m2").mutate("b", "SET_VERSIONSTAMPED_VALUE", param)),
   );
   assert.ok(await waits(versionstampCommand("c")));
 });

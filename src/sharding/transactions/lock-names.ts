@@ -78,7 +78,7 @@ export interface LockFootprint {
 export function lockFootprintOf(transaction: InteractiveTransaction): LockFootprint {
   const read = new LockNames();
   const written = new LockNames();
-  transaction.showRows(read.reads, written);
+  transaction.reportRows(read.reads, written);
   const { stampedRows } = transaction;
   // Writing a stamp locks the whole map, so that a greater stamp cannot become visible first.
   for (const id of new Set(

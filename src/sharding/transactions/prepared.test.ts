@@ -13,7 +13,7 @@ async function inDoubt(t: TestContext) {
   const [, b, c] = all.keys();
   const client = all.connect(0);
   await client.pipeline("BEGIN", `SET ${b} 1`, `SET ${c} 1 PX 60000`);
-  all.lives[1]?.clock.pause();
+  all.processes[1]?.clock.pause();
   const commit = client.call("COMMIT");
   await all.settle();
   return { all, b, c, commit };
@@ -25,9 +25,9 @@ test("a prepared transaction keeps its locks over a restart, and then commits", 
   const reader = all.connect(2);
   const other = all.connect(2);
   const read = reader.call(`GET ${c}`);
-  assert.ok(await all.waits(read));
+  assert.ok(await all.isPending(read));
   assert.equal(await other.call(`SET ${all.keyOn(2, "other")} 1`), "OK");
-  all.lives[1]?.clock.resume();
+  all.processes[1]?.clock.resume();
   assert.deepEqual(await all.until(Promise.all([commit, read])), ["OK", "1"]);
   assert.deepEqual(await other.pipeline(`GET ${b}`, "DBSIZE"), ["1", "3"]);
   await all.time.advance(60_000);
@@ -44,6 +44,6 @@ test("a prepared transaction is aborted if the commit-point shard stops before i
 test("a prepared transaction finishes without its coordinator", async (t) => {
   const { all, b, c } = await inDoubt(t);
   all.kill(0);
-  all.lives[1]?.clock.resume();
+  all.processes[1]?.clock.resume();
   assert.deepEqual(await all.until(all.connect(2).call(`MGET ${b} ${c}`)), ["1", "1"]);
 });

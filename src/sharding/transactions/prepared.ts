@@ -136,7 +136,7 @@ export class PreparedTransactions {
    * Runs the commit operation of a read-only transaction. It writes nothing, so it works on a full
    * disk.
    */
-  async tryOut(operation: (tx: Transaction) => void): Promise<void> {
+  async validateReadOnly(operation: (tx: Transaction) => void): Promise<void> {
     const { shard } = this.#own;
     const trial = this.#trials.run(shard.now, shard.tip, operation).operation;
     await shard.tipDurable();
@@ -196,7 +196,7 @@ export class PreparedTransactions {
       for (const hook of entry.hooks) tx.onDurable(hook);
     };
     withoutQuotas(shard, () => {
-      locks.as(entry.lock, () => held.unchecked(() => shard.run(finish)));
+      locks.asHolder(entry.lock, () => held.unchecked(() => shard.run(finish)));
     });
     // The quotas were measured again after the prepare, without this transaction's rows.
     if (namespaces.version !== entry.version) namespaces.touch();

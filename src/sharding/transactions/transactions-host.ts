@@ -27,7 +27,7 @@ export function transactionsHost(
   return {
     ...own,
     prepared,
-    hasSpreadDocuments,
+    hasRemoteBuckets: hasSpreadDocuments,
     branches: new Branches({ ...own, ...models, open, decisions, prepared }),
     snapshots: new ConsistentSnapshots({ ...own, open, prepared }),
     newId: () => run + (++lastId).toString(36),

@@ -55,7 +55,7 @@ test("LmdbRows: nextStored() returns the size and leaves the value in the codec"
     const rows = new LmdbRows(environment, { start: "", end: undefined }, { limit: 1 });
     const row = rows.nextStored();
     assert.deepEqual(row, { key: "a", size: 5 });
-    assert.deepEqual(environment.codec.takeIfSound("a", 5), Buffer.of(1));
+    assert.deepEqual(environment.codec.takeIfIntact("a", 5), Buffer.of(1));
     assert.equal(rows.nextStored(), undefined);
     assert.deepEqual(rows.return(), { done: true, value: undefined });
   });

@@ -58,7 +58,7 @@ export class LmdbRows implements IterableIterator<Row> {
     if (entry === undefined) return finished;
     const { key, size } = entry;
     const codec = this.#codec;
-    const value = this.#borrows ? codec.borrowIfSound(key, size) : codec.takeIfSound(key, size);
+    const value = this.#borrows ? codec.borrowIfIntact(key, size) : codec.takeIfIntact(key, size);
     if (value !== undefined) {
       return { done: false, value: this.#borrows ? borrowedRow(key, value) : [key, value] };
     }

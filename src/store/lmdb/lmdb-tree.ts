@@ -164,7 +164,7 @@ export class LmdbTree implements BaseTree {
     await this.#writing?.catch(() => undefined);
     this.#isClosed = true;
     const error = new CronosError("CLOSED", "Database is closed");
-    for (const pin of this.#pins) pin.lose(error);
+    for (const pin of this.#pins) pin.invalidate(error);
     this.#pins.clear();
     if (this.#unavailable === undefined) await this.#environment.root.close();
   }
@@ -222,7 +222,7 @@ export class LmdbTree implements BaseTree {
     const { file, root } = this.#environment;
     const state = "a write failed, and it was reopened; retry the read";
     const lost = new CronosError("UNAVAILABLE", `Cannot continue reading ${file}: ${state}`);
-    for (const pin of this.#pins) pin.lose(lost);
+    for (const pin of this.#pins) pin.invalidate(lost);
     this.#pins.clear();
     // The failed commit may have reached the file.
     this.#cache.clear();

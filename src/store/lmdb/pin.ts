@@ -22,7 +22,7 @@ export class PinnedCommit {
    * Closes the scans and the read transaction, and makes further reads throw `error`. Reading a
    * closed file would crash the process.
    */
-  lose(error: CronosError): void {
+  invalidate(error: CronosError): void {
     for (const scan of this.scans) scan.return();
     this.transaction.done();
     this.#lost = error;

@@ -116,5 +116,5 @@ interface StoredRow {
 
 /** Returns the stored bytes of the row that was just read, and whether its checksum matches. */
 function storedRow({ codec }: LmdbEnvironment, key: Key, size: number): StoredRow {
-  return { stored: codec.takeStored(size), isSound: codec.takeIfSound(key, size) !== undefined };
+  return { stored: codec.takeStored(size), isSound: codec.takeIfIntact(key, size) !== undefined };
 }

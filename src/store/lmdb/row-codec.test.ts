@@ -37,7 +37,7 @@ test("RowCodec: every flipped bit of a row is CORRUPTION that names file and key
         return isCronosError(error, "CORRUPTION") && /6162 in base\.mdb/.test(error.message);
       },
     );
-    assert.equal(codec.takeIfSound("ab", size), undefined);
+    assert.equal(codec.takeIfIntact("ab", size), undefined);
   }
   const size = codec.decode(stored);
   assert.throws(

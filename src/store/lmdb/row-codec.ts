@@ -92,22 +92,22 @@ export class RowCodec {
 
   /** Checks the value that was read last, of `size` stored bytes, and returns a copy of it. */
   take(key: Key, size: number): Buffer {
-    const value = this.takeIfSound(key, size);
+    const value = this.takeIfIntact(key, size);
     if (value === undefined) throw this.corruption(key);
     return value;
   }
 
   /** Works like take(), but returns undefined if the checksum is wrong. */
-  takeIfSound(key: Key, size: number): Buffer | undefined {
-    const borrowed = this.borrowIfSound(key, size);
+  takeIfIntact(key: Key, size: number): Buffer | undefined {
+    const borrowed = this.borrowIfIntact(key, size);
     if (borrowed === undefined) return undefined;
     const value = allocateBuffer(borrowed.length);
     value.set(borrowed);
     return value;
   }
 
-  /** Works like takeIfSound(), but does not copy. The result is valid until the next read. */
-  borrowIfSound(key: Key, size: number): Buffer | undefined {
+  /** Works like takeIfIntact(), but does not copy. The result is valid until the next read. */
+  borrowIfIntact(key: Key, size: number): Buffer | undefined {
     const length = size - rowChecksumBytes;
     if (length < 0) return undefined;
     const read = must(this.#read);

@@ -84,7 +84,7 @@ async function countRows(
   try {
     for (let row = rows.nextStored(); row !== undefined; row = rows.nextStored()) {
       const { key, size } = row;
-      if (codec.takeIfSound(key, size) === undefined) {
+      if (codec.takeIfIntact(key, size) === undefined) {
         damaged.push({ key, stored: codec.takeStored(size) });
         report(codec.corruption(key));
       }

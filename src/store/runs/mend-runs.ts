@@ -47,7 +47,7 @@ export async function repairRuns(
     const changed: Partition[] = [];
     for (const { prefix, entries } of manifest?.partitions.all() ?? []) {
       const left: RunEntry[] = [];
-      for (const entry of entries) if (await mender.mend(entry.run)) left.push(entry);
+      for (const entry of entries) if (await mender.repair(entry.run)) left.push(entry);
       if (left.length < entries.length) changed.push({ prefix, entries: left });
     }
     if (manifest !== undefined && changed.length > 0 && acceptLoss) {
@@ -97,7 +97,7 @@ class RunRepairer implements RunRepairReport {
   }
 
   /** Repairs one run, and returns whether it is usable. */
-  async mend(run: Run): Promise<boolean> {
+  async repair(run: Run): Promise<boolean> {
     const reason = unusable(run);
     if (reason !== undefined) {
       run.close();

@@ -53,7 +53,7 @@ export function partitionGet({ entries }: Partition, key: Key): Uint8Array | und
     const { run } = entries[i] as RunEntry;
     const value = run.get(key, hash);
     if (value !== undefined) return value ?? undefined;
-    const hidden = run.hidden();
+    const hidden = run.deletedRanges();
     if (hidden !== undefined && isKeyHidden(treeFloor(hidden, key), key)) return undefined;
   }
   return undefined;
@@ -75,7 +75,7 @@ function openSources({ entries }: Partition, span: KeySpan, reverse: boolean): E
     const source = hidden.length === 0 ? cursor : new VisibleSource(cursor, hidden, reverse);
     source.seek(span);
     if (source.key !== undefined) sources.push(source);
-    const ranges = run.hidden();
+    const ranges = run.deletedRanges();
     if (ranges !== undefined) hidden = [...hidden, ranges];
   }
   return sources;
@@ -83,7 +83,7 @@ function openSources({ entries }: Partition, span: KeySpan, reverse: boolean): E
 
 /** The deleted ranges of the runs. */
 export function deletedRangesOf(entries: readonly RunEntry[]): HiddenRanges[] {
-  return entries.flatMap(({ run }) => run.hidden() ?? []);
+  return entries.flatMap(({ run }) => run.deletedRanges() ?? []);
 }
 
 /**

@@ -134,7 +134,7 @@ export class Run {
   }
 
   /** The deleted ranges; undefined if there are none. */
-  hidden(): HiddenRanges | undefined {
+  deletedRanges(): HiddenRanges | undefined {
     if (this.info.rangeCount === 0) return undefined;
     return (this.#hidden ??= this.#readHidden());
   }

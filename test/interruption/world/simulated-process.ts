@@ -199,7 +199,7 @@ export class SimulatedProcess {
 
   async #drain(closing: Promise<unknown>): Promise<void> {
     await Promise.all([closing, must(this.#served).drain()]);
-    await this.shards.leave();
+    await this.shards.prepareHandover();
   }
 
   #opener(port: string): OpenPort {

@@ -39,7 +39,7 @@ export class FaultInjector {
   }
 
   /** The timeline of faults, for the message of a failed run. */
-  get told(): string {
+  get timeline(): string {
     return this.#timeline.join("\n");
   }
 

@@ -112,7 +112,7 @@ export class FaultInjectionCluster {
   }
 
   /** Kills the nodes and returns a hash of each node's rows. */
-  async endRows(): Promise<readonly string[]> {
+  async stopAndHashRows(): Promise<readonly string[]> {
     const { nodes, nats } = this.cluster;
     for (const node of nodes) this.down.add(node);
     await Promise.all(nodes.map((node) => node.stop("SIGKILL")));

@@ -53,7 +53,7 @@ async function change(
   action: TaskAction,
 ): Promise<void> {
   let request = requestOf(given, action);
-  if (given.has("count") || !run.isSure) {
+  if (given.has("count") || !run.skipsConfirmation) {
     const count = await dryRun(run, request);
     if (given.has("count") || count.matched === 0) {
       const { noun } = wording[action];
@@ -63,7 +63,7 @@ async function change(
     request = limitToConfirmed(request, count);
   }
   const started = await run.post<TaskResponse>(tasksPath, request);
-  const stop = `${run.session.wordPrefix}task stop ${started.id}`;
+  const stop = `${run.session.commandPrefix}task stop ${started.id}`;
   const isLater = action !== "move" && (request.at ?? request.delayMs) !== undefined;
   if (started.state === "running" && (isLater || request.perSecond !== undefined)) {
     return printOutcome(run, started, `Task ${started.id}. Stop it with: ${stop}`);

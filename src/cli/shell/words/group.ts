@@ -12,7 +12,7 @@ import type { CommandContext } from "../session.ts";
 import { formatNameValueLines } from "../table.ts";
 
 export async function group(run: CommandContext, given: ParsedArguments): Promise<void> {
-  const path = apiPath`topics/${given.needed("topic")}/groups/${given.needed("group")}`;
+  const path = apiPath`topics/${given.required("topic")}/groups/${given.required("group")}`;
   if (run.format === "table") await printSettings(run, await run.get<GroupResponse>(path));
   await printList<BlockedKey>(run, {
     pages: fetchPages(given, (query) => run.get<Page<BlockedKey>>(`${path}/blocked-keys`, query)),

@@ -71,9 +71,9 @@ export function limitRejectionText({ kind, name, limit, max, refused }: LimitRep
 /** Sends a request without the session's namespace, because limits are server-wide. */
 function askLimits<Body>(
   run: CommandContext,
-  request: Parameters<CommandContext["ask"]>[0],
+  request: Parameters<CommandContext["request"]>[0],
 ): Promise<Body> {
-  return run.ask({ ...request, query: { namespace: undefined } });
+  return run.request({ ...request, query: { namespace: undefined } });
 }
 
 function printLimits(run: CommandContext, rows: readonly LimitReport[]): Promise<void> {

@@ -35,7 +35,7 @@ export async function topics(run: CommandContext): Promise<void> {
   await printList<TopicResponse>(run, {
     pages: [await readTopics(run)],
     columns: topicColumns,
-    empty: `No topics yet. Publishing creates one: ${run.session.wordPrefix}publish mail a1 hello`,
+    empty: `No topics yet. Publishing creates one: ${run.session.commandPrefix}publish mail a1 hello`,
   });
 }
 

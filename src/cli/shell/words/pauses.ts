@@ -13,7 +13,7 @@ async function setPaused(
   given: ParsedArguments,
   verb: "pause" | "resume",
 ): Promise<void> {
-  const topic = given.needed("topic");
+  const topic = given.required("topic");
   const part = given.has("schedule") ? "schedule" : "group";
   const name = given.text(part);
   const [path, what] =

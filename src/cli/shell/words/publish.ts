@@ -24,13 +24,13 @@ interface Receipt {
 }
 
 export async function publish(run: CommandContext, given: ParsedArguments): Promise<void> {
-  const [topic, id = randomUUID()] = [given.needed("topic"), given.text("id")];
+  const [topic, id = randomUUID()] = [given.required("topic"), given.text("id")];
   const payload = await readPayloadArgument(run, given);
   if (payload === undefined) {
     const example = `publish ${quoteToken(topic)} ${quoteToken(given.text("id") ?? "a1")} hello`;
     throw usageError(`PAYLOAD is missing, as in: ${example} (PUBLISH in capitals is for channels)`);
   }
-  const receipt = await run.ask<Receipt>({
+  const receipt = await run.request<Receipt>({
     method: "POST",
     path: apiPath`topics/${topic}/events`,
     query: { replace: given.has("replace") || undefined },

@@ -20,7 +20,7 @@ const POLL_MS_MAX = 25_000;
 const resultFields = ["state", "result", "progress", "error", "stack"] as const;
 
 export async function result(run: CommandContext, given: ParsedArguments): Promise<void> {
-  const path = apiPath`topics/${given.needed("topic")}/events/${given.needed("id")}/result`;
+  const path = apiPath`topics/${given.required("topic")}/events/${given.required("id")}/result`;
   const end = Date.now() + (given.number("wait") ?? 0);
   let found = await run.get<EventResult>(path);
   while (isUnfinished(found.state) && Date.now() < end) {
@@ -37,7 +37,7 @@ export async function result(run: CommandContext, given: ParsedArguments): Promi
 }
 
 export async function batch(run: CommandContext, given: ParsedArguments): Promise<void> {
-  const path = apiPath`batches/${given.needed("batch")}`;
+  const path = apiPath`batches/${given.required("batch")}`;
   const info = await run.get<BatchInfo>(path);
   if (given.has("count")) {
     const names = ["total", "done", "dead", "cancelled"] as const;

@@ -10,8 +10,8 @@ import { readSchedules } from "./lists.ts";
 import { readPayloadArgument } from "./publish.ts";
 
 export async function schedule(run: CommandContext, given: ParsedArguments): Promise<void> {
-  const topic = given.needed("topic");
-  const name = given.needed("schedule");
+  const topic = given.required("topic");
+  const name = given.required("schedule");
   // The default payload is `null`, because typed jobs and workflows require JSON.
   const payload = (await readPayloadArgument(run, given)) ?? Buffer.from("null");
   const existing = await readSchedules(run, topic).catch(noneIfUnavailable);
@@ -19,11 +19,11 @@ export async function schedule(run: CommandContext, given: ParsedArguments): Pro
   if (old !== undefined) {
     await run.confirm(`The schedule ${name} of ${topic} (${old.cron}) will be replaced.`);
   }
-  const stored = await run.ask<ScheduleResponse>({
+  const stored = await run.request<ScheduleResponse>({
     method: "PUT",
     path: apiPath`topics/${topic}/schedules/${name}`,
     body: {
-      cron: given.needed("cron"),
+      cron: given.required("cron"),
       timeZone: run.zone.name,
       payloadBase64: payload.toString("base64"),
       meta: Object.fromEntries(given.tags),

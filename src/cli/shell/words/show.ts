@@ -42,7 +42,7 @@ const stateTexts: Readonly<Record<string, string>> = {
 };
 
 export async function show(run: CommandContext, given: ParsedArguments): Promise<void> {
-  const life = await readEventHistory(run, given.needed("topic"), given.needed("id"));
+  const life = await readEventHistory(run, given.required("topic"), given.required("id"));
   if (run.format !== "table") {
     return printList<EventHistoryResponse>(run, {
       pages: [[life]],

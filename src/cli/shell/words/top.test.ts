@@ -9,7 +9,7 @@ test("top refreshes the screen until q is pressed, and prints once to a pipe", a
   const shell = await prompt();
   await shell.type("top every 100ms\r", /1 topic, 1 group: 1 pending, 0 waiting/);
   await output("publish mail b x");
-  await shell.shown(/^mailer +mail +1 .*\/s .* no workers/m);
+  await shell.waitForOutput(/^mailer +mail +1 .*\/s .* no workers/m);
   await shell.type("q", /> $/);
   assert.ok(shell.written.stdout.includes("\x1b[?25h\x1b[?1049l"));
   assert.equal(await shell.enter("PING"), "PONG");

@@ -37,7 +37,7 @@ export async function top(run: CommandContext, given: ParsedArguments): Promise<
   }
   const topic = given.text("topic");
   const first = await takeSample(run, topic);
-  if (run.screen.hasPerson && run.format === "table") {
+  if (run.screen.isInteractive && run.format === "table") {
     return untilInterrupted(run, follow(run, first, { topic, everyMs }));
   }
   await sleep(everyMs, undefined, { signal: run.signal });

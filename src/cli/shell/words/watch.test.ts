@@ -11,12 +11,12 @@ test("watch follows a topic, and reconnects after losing its connection", async 
   const relay = await TcpRelay.to(t, new URL(server.http).host);
   const terminal = machine({ size });
   const status = terminal.run("watch", "mail", "limit", "2", "--server", relay.address);
-  await terminal.shown(/press Ctrl-C to stop/);
+  await terminal.waitForOutput(/press Ctrl-C to stop/);
   await output("publish mail a x");
-  await terminal.shown(/fired +a\n/);
+  await terminal.waitForOutput(/fired +a\n/);
   relay.cutWhen((bytes) => bytes.includes('"lost"'));
   await output("publish mail lost x");
-  await terminal.shown(/trying again\nConnected again\n/);
+  await terminal.waitForOutput(/trying again\nConnected again\n/);
   await output("publish mail b x");
   assert.equal(await status, 0);
   assert.match(terminal.text, /fired +b\n$/);
@@ -40,15 +40,15 @@ test("watch follows a query without a gap, until SIGINT or a closed pipe", async
       relay.address,
     );
   });
-  for (const terminal of [first, second]) await terminal.shown(/press Ctrl-C to stop/);
+  for (const terminal of [first, second]) await terminal.waitForOutput(/press Ctrl-C to stop/);
   second.stdout.emit("error", new Error("EPIPE"));
   assert.equal(await statuses[1], 0);
   await insert(1);
-  await first.shown(/"v":1\}/);
+  await first.waitForOutput(/"v":1\}/);
   let cuts = 0;
   relay.cutWhen((bytes) => bytes.includes(",2]") && cuts++ === 0);
   await insert(2);
-  await first.shown(/Connected again\n.*"v":2\}/);
+  await first.waitForOutput(/Connected again\n.*"v":2\}/);
   first.emit("SIGINT");
   assert.equal(await statuses[0], 0);
 });

@@ -31,7 +31,7 @@ export function watch(run: CommandContext, given: ParsedArguments): Promise<void
 function watchTopic(run: CommandContext, given: ParsedArguments): Promise<void> {
   const { session, signal, screen } = run;
   const { link, namespace } = session;
-  const path = apiPath`topics/${given.needed("topic")}/watch`;
+  const path = apiPath`topics/${given.required("topic")}/watch`;
   const limit = given.number("limit") ?? Infinity;
   const table = new Table<EventNoticeResponse>(run, [
     timeColumn("time", (note) => note.time),

@@ -113,7 +113,7 @@ function factsOf(found: WorkflowRun, zone: ShellTimeZone): (readonly [string, st
 }
 
 export async function workflow(run: CommandContext, given: ParsedArguments): Promise<void> {
-  const action = given.needed("runAction");
+  const action = given.required("runAction");
   const name = givenRun(given);
   if (action === "start") return start(run, given);
   if (given.has("payload") || given.has("file")) throw usageError(`${action} takes no payload`);
@@ -131,14 +131,14 @@ export async function workflow(run: CommandContext, given: ParsedArguments): Pro
 
 async function start(run: CommandContext, given: ParsedArguments): Promise<void> {
   const name = givenRun(given);
-  const body = { id: given.needed("run"), input: await givenJson(run, given) };
+  const body = { id: given.required("run"), input: await givenJson(run, given) };
   const answer = await run.post<{ started: boolean }>(runsPath(given), body);
   const text = answer.started ? `Started run ${name}` : `Run ${name} exists: nothing was started`;
   await printOutcome(run, answer, text);
 }
 
 export async function signal(run: CommandContext, given: ParsedArguments): Promise<void> {
-  const body = { name: given.needed("signal"), data: await givenJson(run, given) };
+  const body = { name: given.required("signal"), data: await givenJson(run, given) };
   const answer = await run.post<{ signalled: boolean }>(`${runPath(given)}/signal`, body);
   if (!answer.signalled) throw new ServerError(`Run ${givenRun(given)} has ended`, CONFLICT);
   await printOutcome(run, answer, `Sent ${body.name} to run ${givenRun(given)}`);
@@ -154,15 +154,15 @@ async function givenJson(run: CommandContext, given: ParsedArguments): Promise<u
 }
 
 function runsPath(given: ParsedArguments): string {
-  return apiPath`workflows/${given.needed("workflow")}/runs`;
+  return apiPath`workflows/${given.required("workflow")}/runs`;
 }
 
 function runPath(given: ParsedArguments): string {
-  return apiPath`workflows/${given.needed("workflow")}/runs/${given.needed("run")}`;
+  return apiPath`workflows/${given.required("workflow")}/runs/${given.required("run")}`;
 }
 
 function givenRun(given: ParsedArguments): string {
-  return runText({ workflow: given.needed("workflow"), id: given.needed("run") });
+  return runText({ workflow: given.required("workflow"), id: given.required("run") });
 }
 
 function runText(ref: Pick<WorkflowRun, "workflow" | "id">): string {

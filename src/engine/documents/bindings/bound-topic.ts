@@ -92,7 +92,7 @@ export class BoundTopic {
     const { responses } = this.#options.model;
     const again = { ok: false, error: "It was stopped", delayMs: 0, isPostponed: true } as const;
     for (let each = this.#waiting.shift(); each !== undefined; each = this.#waiting.shift()) {
-      if (each.isOut && !each.isSettling) await responses.settle(each, again).catch(() => {});
+      if (each.isOpen && !each.isSettling) await responses.settle(each, again).catch(() => {});
     }
   }
 
@@ -119,7 +119,7 @@ export class BoundTopic {
       // Do not block the dispatcher.
       await new Promise<void>((resolve) => clock.soon(resolve));
       try {
-        await shard.room();
+        await shard.backpressure();
         await this.#writeSome();
       } catch (error) {
         // The shard does not accept writes at the moment.
@@ -147,7 +147,7 @@ export class BoundTopic {
     const { session, write } = this.#options;
     const [source] = delivery.events;
     // The delivery was cancelled or has timed out while it was queued.
-    if (source === undefined || !delivery.isOut) return undefined;
+    if (source === undefined || !delivery.isOpen) return undefined;
     const event = decodeEvent(source);
     try {
       session.atomically(() => {
@@ -217,7 +217,7 @@ export class BoundTopic {
     const began: number = clock.monotonic();
     for (const delivery of this.#waiting) {
       const [source] = delivery.events;
-      if (source === undefined || !delivery.isOut) break;
+      if (source === undefined || !delivery.isOpen) break;
       await write(context, decodeEvent(source));
       context.writeAtCommit((tx) => this.#acknowledge(tx, delivery));
       written.push(delivery);
@@ -231,14 +231,14 @@ export class BoundTopic {
    * event.
    */
   #fail(delivery: Delivery, thrown: unknown): Promise<void> | undefined {
-    if (!delivery.isOut || delivery.isSettling || this.#isStopped) return undefined;
+    if (!delivery.isOpen || delivery.isSettling || this.#isStopped) return undefined;
     const failure = toCronosError(thrown);
     const isCausedByEvent = failure.kind === "request" || isCronosError(thrown, "TIMEOUT");
     const outcome = { ok: false, error: redactedFailureText(failure) } as const;
     const postponed = { ...outcome, delayMs: PAUSE_MS, isPostponed: true };
     this.#member.settle(delivery, isCausedByEvent ? outcome : postponed);
     if (failure.code !== "LIMIT_EXCEEDED") return undefined;
-    this.#warnings.tell("quota", `waits: ${failure.message}`);
+    this.#warnings.warn("quota", `waits: ${failure.message}`);
     return sleep(this.#options.clock, QUOTA_PAUSE_MS);
   }
 }

@@ -62,7 +62,7 @@ export class LocalDocuments implements DocumentSource {
     checkNamespace(this.#parts);
     let cursor: DocumentCursor | undefined;
     try {
-      cursor = this.#parts.documents.withTurns(context, await openCursor(this.#parts, call));
+      cursor = this.#parts.documents.yieldingCursor(context, await openCursor(this.#parts, call));
       while (!cursor.isExhausted) {
         const documents = await cursor.next(BATCH_DOCUMENTS, BATCH_BYTES);
         await context.settled();

@@ -83,7 +83,7 @@ export class SeriesApiKeys {
     const secret = Buffer.from(this.#random.bytes(SECRET_BYTES)).toString("base64url");
     const key = `${KEY_PREFIX}${secret}`;
     await this.#shard.execute((tx) => {
-      const { id } = this.#catalog.needDatabase(database);
+      const { id } = this.#catalog.requireDatabase(database);
       if (this.#keys.get(id, name) !== undefined) {
         throw seriesError("ALREADY_EXISTS", `api key already exists: ${name}`);
       }
@@ -100,7 +100,7 @@ export class SeriesApiKeys {
 
   /** Lists the keys of a database in creation order. */
   list(database: string): readonly ApiKeyInfo[] {
-    const { id } = this.#catalog.needDatabase(database);
+    const { id } = this.#catalog.requireDatabase(database);
     return this.#keys.list(id).map(({ name, content: { access, pattern, created } }) => {
       return { name, access, ...(pattern === undefined ? {} : { pattern }), created };
     });
@@ -109,7 +109,7 @@ export class SeriesApiKeys {
   /** Revokes a key immediately, and resolves when that is durable. */
   async drop(database: string, name: string): Promise<void> {
     await this.#shard.execute((tx) => {
-      const { id } = this.#catalog.needDatabase(database);
+      const { id } = this.#catalog.requireDatabase(database);
       if (this.#keys.remove(tx, id, name)) return;
       throw seriesError("NOT_FOUND", `api key not found: ${name}`);
     });

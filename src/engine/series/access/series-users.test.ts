@@ -32,7 +32,7 @@ test("SeriesUsers: creating a user again succeeds only with the same properties"
   assert.equal(users.authenticate(binary("änn"), "neu")?.access.isUnrestricted, false);
   const again = new SeriesUsers(new Users(shard, new SeededRandom(1)), {
     databases: [],
-    needDatabase: () => assert.fail(),
+    requireDatabase: () => assert.fail(),
   });
   assert.deepEqual(again.list(), series.list());
   await series.drop("änn");

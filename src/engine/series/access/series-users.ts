@@ -32,9 +32,9 @@ export interface Grant {
 
 export class SeriesUsers {
   readonly #users: Users;
-  readonly #catalog: Pick<Catalog, "needDatabase" | "databases">;
+  readonly #catalog: Pick<Catalog, "requireDatabase" | "databases">;
 
-  constructor(users: Users, catalog: Pick<Catalog, "needDatabase" | "databases">) {
+  constructor(users: Users, catalog: Pick<Catalog, "requireDatabase" | "databases">) {
     this.#users = users;
     this.#catalog = catalog;
   }
@@ -116,7 +116,7 @@ export class SeriesUsers {
   /** Replaces the user's previous grant on this database, as in InfluxDB 1.x. */
   grant({ user, database, privilege }: Grant): Promise<void> {
     return this.#change(user, (before) => {
-      const { id } = this.#catalog.needDatabase(database);
+      const { id } = this.#catalog.requireDatabase(database);
       return withPermissions(before, ({ isAdmin, databases }) => {
         return { isAdmin, databases: { ...databases, [id]: privilege } };
       });
@@ -126,7 +126,7 @@ export class SeriesUsers {
   /** Revoking READ from ALL PRIVILEGES leaves WRITE, and vice versa. */
   revoke({ user, database, privilege }: Grant): Promise<void> {
     return this.#change(user, (before) => {
-      const { id } = this.#catalog.needDatabase(database);
+      const { id } = this.#catalog.requireDatabase(database);
       return withPermissions(before, ({ isAdmin, databases }) => {
         const left = remaining(databases[id] ?? "NO PRIVILEGES", privilege);
         return { isAdmin, databases: { ...databases, [id]: left } };

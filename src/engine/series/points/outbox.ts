@@ -57,7 +57,7 @@ export class Outbox {
   #record: Key = "";
   #sequence = 0;
   #waiters: Waiter[] = [];
-  /** Serializes delivery rounds and the jobs of inTurn(). */
+  /** Serializes delivery rounds and the jobs of betweenRounds(). */
   readonly #serialQueue = new SerialQueue();
   #isPlanned = false;
   #closed: CronosError | undefined;
@@ -136,7 +136,7 @@ export class Outbox {
   /**
    * Waits for drained(), and then runs a job between two rounds, when no entry is partly delivered.
    */
-  async inTurn<T>(job: () => T | Promise<T>): Promise<T> {
+  async betweenRounds<T>(job: () => T | Promise<T>): Promise<T> {
     await this.drained();
     return this.#serialQueue.run(job);
   }

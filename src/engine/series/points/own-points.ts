@@ -44,7 +44,7 @@ export class LocalPointStore implements PointStore {
   }
 
   room(): Promise<void> | undefined {
-    return this.#storage.room();
+    return this.#storage.backpressure();
   }
 
   write(tx: Transaction, batch: WriteBatch): void {
@@ -82,7 +82,7 @@ export class LocalPointStore implements PointStore {
    * If `isNoted` is true, no removal notes are written, because the meta shard's log already has
    * them.
    */
-  async takeBack({ times, ...place }: IndividualPoints, isNoted = false): Promise<void> {
+  async retract({ times, ...place }: IndividualPoints, isNoted = false): Promise<void> {
     /** The series ids that the current operation has removed, by time. */
     const removed = new Map<bigint, number[]>();
     const matches = (batch: PointBatch, seriesId: number): Uint8Array => {
@@ -109,18 +109,18 @@ export class LocalPointStore implements PointStore {
   }
 
   /** Returns the requested series that have no points in the tip (the newest state). */
-  emptyOf({ seriesIds, policyIds, but }: EmptySeriesRequest): Uint32Array {
+  findEmptySeries({ seriesIds, policyIds, but }: EmptySeriesRequest): Uint32Array {
     const { tip } = this.#shard;
     return seriesIds.filter((seriesId) => {
       return !this.#storage.hasPointsElsewhere(tip, { seriesId, policyIds, but });
     });
   }
 
-  withEmpty<T>(
+  withEmptySeries<T>(
     what: EmptySeriesRequest,
     operation: (tx: Transaction, ids: Uint32Array) => T,
   ): Promise<T> {
-    return this.#shard.execute((tx) => operation(tx, this.emptyOf(what)));
+    return this.#shard.execute((tx) => operation(tx, this.findEmptySeries(what)));
   }
 
   withWindows(...[policyId, operation]: Parameters<PointStore["withWindows"]>): Promise<void> {

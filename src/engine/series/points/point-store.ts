@@ -55,12 +55,12 @@ export interface PointStore {
   /**
    * Deletes individual points, and records in the log which of them existed. See removal-note.ts.
    */
-  takeBack(points: IndividualPoints): Promise<void>;
+  retract(points: IndividualPoints): Promise<void>;
   /**
    * Finds the empty series, and runs an operation during which they are still empty. Resolves when
    * the operation is durable.
    */
-  withEmpty<T>(
+  withEmptySeries<T>(
     what: EmptySeriesRequest,
     operation: (tx: Transaction, ids: Uint32Array) => T,
   ): Promise<T>;

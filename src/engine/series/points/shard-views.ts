@@ -30,7 +30,7 @@ export async function openShardPointViews(
   const release = (): void => {
     signal.removeEventListener("abort", release);
     if (signal.aborted) for (const reject of waiting) reject(signal.reason);
-    for (const shard of map.shards) service.tell(shard, "release", view);
+    for (const shard of map.shards) service.notify(shard, "release", view);
   };
   signal.addEventListener("abort", release);
   try {

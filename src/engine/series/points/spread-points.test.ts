@@ -46,10 +46,10 @@ test("ShardedPointStore ends a query that waits for a shard when it is killed", 
     const series = await SeriesShards.start(t);
     await series.write(pointPerHost("v=1", 10));
     await series.all.settle();
-    series.all.lives[1]?.clock.pause();
+    series.all.processes[1]?.clock.pause();
     if (waitsFor === "the outbox") await series.write(pointPerHost("v=1", 20));
     const query = series.query("SELECT count(v) FROM m");
-    assert.ok(await series.all.waits(query));
+    assert.ok(await series.all.isPending(query));
     const [id] = (await series.ask("SHOW QUERIES")).filter((row) => row.includes("count(v)"));
     await series.ask(`KILL QUERY ${Number.parseInt(id ?? "")}`);
     assert.deepEqual(await series.all.until(query, 1_000), ["error: query interrupted"], waitsFor);

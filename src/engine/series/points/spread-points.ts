@@ -50,10 +50,10 @@ export class ShardedPointStore implements PointStore {
    * Serializes deletes and the copy steps of a move, so that a copy cannot restore points deleted
    * after it read them.
    */
-  readonly alone = new SerialQueue();
+  readonly deleteAndCopyQueue = new SerialQueue();
   /**
    * Copies moving series ahead of schedule. The PointMover sets this function, and it must be
-   * called within `alone`.
+   * called within `deleteAndCopyQueue`.
    */
   copyNow: (measurementId: number, seriesIds: Uint32Array) => Promise<void> = async () => {};
   readonly #shard: Shard;
@@ -119,13 +119,13 @@ export class ShardedPointStore implements PointStore {
   }
 
   /** Whether points may bypass the outbox now. */
-  get takesDirect(): boolean {
+  get allowsDirectWrites(): boolean {
     const { shards, isMoving } = this.#map;
     return shards.length > 1 && !isMoving && this.#watchers.size + this.#refusals.size === 0;
   }
 
   /** Tracks a write that bypasses the outbox. */
-  direct<T>(write: Promise<T>): Promise<T> {
+  trackDirectWrite<T>(write: Promise<T>): Promise<T> {
     this.#direct.add(write);
     return write.finally(() => this.#direct.delete(write));
   }
@@ -139,11 +139,11 @@ export class ShardedPointStore implements PointStore {
    * Resolves with the call interface when the shards are up. Throws if a shard does not start in
    * time.
    */
-  async reach(shards = this.#map.shards): Promise<LinkService<PointCalls>> {
+  async whenReachable(shards = this.#map.shards): Promise<LinkService<PointCalls>> {
     const { links, service } = await this.#linked;
     for (const shard of shards) {
       await links.whenUp(shard);
-      if (links.to(shard) === undefined) throw shardDownError(shard);
+      if (links.linkToken(shard) === undefined) throw shardDownError(shard);
     }
     return service;
   }
@@ -175,17 +175,17 @@ export class ShardedPointStore implements PointStore {
 
   delete(what: PointsDelete): Promise<void> {
     const { where, seriesIds } = what;
-    return this.alone.run(async () => {
+    return this.deleteAndCopyQueue.run(async () => {
       let calls: Promise<void>[] | undefined;
       while (calls === undefined) {
-        const service = await this.reach();
+        const service = await this.whenReachable();
         const map = this.#map;
         // The new owner can evaluate the condition on a point only if it has all of the point's
         // fields.
         if (map.isMoving && where) await this.copyNow(where.measurementId, seriesIds);
         // Start between two delivery rounds, so that both copies of a moving series lose the same
         // points.
-        calls = await this.outbox.inTurn(() => {
+        calls = await this.outbox.betweenRounds(() => {
           if (map !== this.#map) return undefined;
           return splitDeleteByShard(what, map).map(([shard, part]) =>
             service.call(shard, "delete", part),
@@ -208,14 +208,14 @@ export class ShardedPointStore implements PointStore {
     return unionIds(await this.#askAll((service, shard) => service.call(shard, "seriesIn", at)));
   }
 
-  async takeBack(points: IndividualPoints): Promise<void> {
+  async retract(points: IndividualPoints): Promise<void> {
     const times = await findStoredPoints(
       await this.views(createPacingContext(this.#clock)),
       points,
     );
     for (const removals of removalLists({ ...points, times })) {
       // If only one shard is left by now, the outbox must stay empty.
-      if (!this.isInUse) return this.#local.takeBack(points);
+      if (!this.isInUse) return this.#local.retract(points);
       await this.#shard.execute((tx) => {
         tx.useReserve();
         this.outbox.add(tx, { kind: "removals", removals });
@@ -223,7 +223,7 @@ export class ShardedPointStore implements PointStore {
     }
   }
 
-  withEmpty<T>(
+  withEmptySeries<T>(
     what: EmptySeriesRequest,
     operation: (tx: Transaction, ids: Uint32Array) => T,
   ): Promise<T> {
@@ -264,7 +264,7 @@ export class ShardedPointStore implements PointStore {
    */
   async #drainedAndReached(): Promise<LinkService<PointCalls>> {
     if (!this.#isFollower) await this.outbox.drained();
-    return this.reach();
+    return this.whenReachable();
   }
 
   async #askAll<T>(
@@ -290,7 +290,7 @@ export class ShardedPointStore implements PointStore {
     // A direct write that arrived after the drop would leave points that are never deleted.
     if (entries.some(([, { kind }]) => kind === "drop")) await this.directWritesDone();
     const parts = splitOutboxByShard(entries, this.#map);
-    const service = await this.reach([...parts.keys()]);
+    const service = await this.whenReachable([...parts.keys()]);
     const calls = Array.from(parts, async ([shard, own]) => {
       this.#setRefusal(shard, await service.call(shard, "apply", own, end));
     });
@@ -303,7 +303,10 @@ export class ShardedPointStore implements PointStore {
     this.#askedAt = now;
     const asking = Array.from(this.#refusals.keys(), async (shard) => {
       if (!this.#map.shards.includes(shard)) return this.#setRefusal(shard, undefined);
-      this.#setRefusal(shard, await (await this.reach([shard])).call(shard, "apply", [], ""));
+      this.#setRefusal(
+        shard,
+        await (await this.whenReachable([shard])).call(shard, "apply", [], ""),
+      );
     });
     return Promise.all(asking).then(() => {});
   }

@@ -18,7 +18,7 @@ export interface QueryCaller {
   readonly client?: string | undefined;
   readonly isAdmin: boolean;
   /** Returns true if the caller may know that the database exists. */
-  sees(database: string): boolean;
+  maySee(database: string): boolean;
   mayRead(database: string): boolean;
 }
 
@@ -27,6 +27,6 @@ export const localQueryCaller: QueryCaller = {
   id: "",
   user: undefined,
   isAdmin: true,
-  sees: () => true,
+  maySee: () => true,
   mayRead: () => true,
 };

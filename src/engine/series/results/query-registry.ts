@@ -107,7 +107,7 @@ export class QueryRegistry {
   start(query: QueryInfo, cancelled?: CancelSignal): StartedQuery {
     const { concurrentMax, timeoutMs } = this.limits;
     const isFull = concurrentMax > 0 && this.#running.size >= concurrentMax;
-    if (isFull && !this.endUnread()) {
+    if (isFull && !this.evictIdle()) {
       const counts = `${this.#running.size}, ${concurrentMax}`;
       throw queryError("OVERLOADED", `max-concurrent-queries limit exceeded(${counts})`);
     }
@@ -157,7 +157,7 @@ export class QueryRegistry {
   }
 
   /** Evicts the longest-idle query. Returns false if no query has been idle long enough. */
-  endUnread(): boolean {
+  evictIdle(): boolean {
     const now = this.#clock.monotonic();
     let longest: Entry | undefined;
     for (const entry of this.#running.values()) {

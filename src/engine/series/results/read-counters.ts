@@ -14,7 +14,7 @@ export class ReadCounters {
   }
 
   /** Wraps a data source so that its scans are counted. */
-  over(data: SelectData): SelectData {
+  wrap(data: SelectData): SelectData {
     return {
       policyId: (database, policy) => data.policyId(database, policy),
       measurementNames: (policyId) => data.measurementNames(policyId),
@@ -31,7 +31,7 @@ export class ReadCounters {
   }
 
   /** Wraps the shards so that their scans and folds are counted. */
-  overShards(shards: PointShards): PointShards {
+  wrapShards(shards: PointShards): PointShards {
     const counted = <T extends ReadCount>(
       asked: readonly RequestedSeries[],
       answers: readonly T[],

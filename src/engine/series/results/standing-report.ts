@@ -44,7 +44,7 @@ export class LagWarnings {
     this.#warn = warn;
   }
 
-  look(lagMs: number): void {
+  check(lagMs: number): void {
     const isBehind = lagMs >= (this.#isBehind ? LAG_CAUGHT_UP_MS : LAG_WARNING_MS);
     if (isBehind === this.#isBehind) return;
     this.#isBehind = isBehind;

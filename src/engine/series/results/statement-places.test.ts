@@ -33,7 +33,7 @@ test("sourcePredicateOf notices new measurements and dropped databases", async (
   const { catalog } = models;
   const reads = sourcePredicateOf(select("SELECT v FROM /./"), place, catalog);
   const made = await shard.execute((tx) => {
-    return catalog.ensureMeasurement(tx, catalog.needDatabase("db"), "mem");
+    return catalog.ensureMeasurement(tx, catalog.requireDatabase("db"), "mem");
   });
   assert.equal(reads(a.policyId, made.id), true);
   assert.equal(reads(a.policyId + 1, made.id), false);

@@ -120,7 +120,7 @@ function resolveSource(
   const policyName = inherits ? place.policy : source.policy;
   const database = catalog.database(databaseName);
   if (database === undefined) throw databaseNotFound(databaseName);
-  const policy = catalog.needPolicy(database, policyName);
+  const policy = catalog.requirePolicy(database, policyName);
   const { name, regex } = source;
   if (regex === undefined) return { policyId: policy.id, isNamed: (other) => other === name };
   const pattern = compilePattern(regex.source);

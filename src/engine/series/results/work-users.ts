@@ -84,7 +84,7 @@ export class SeriesTaskOwners {
    * Logs the tasks that have stopped or resumed. Must be called when definitions or permissions
    * change.
    */
-  look(): void {
+  recheck(): void {
     this.#needs.clear();
     const stopped = new Map<string, string>();
     const running = new Set<string>();

@@ -36,7 +36,7 @@ function pointsOf(
   tip: ReadView,
   name: string,
 ): string[] {
-  const database = catalog.needDatabase("db");
+  const database = catalog.requireDatabase("db");
   const measurement = catalog.measurement(database, name) ?? assert.fail(name);
   const view = storage.view();
   const lines: string[] = [];
@@ -120,7 +120,7 @@ test("SeriesWriteService rejects a whole body with conflicting types only in a n
     const torn = write(lines, { isStrict: true });
     await assert.rejects(torn, { message: "field type conflict", details: { detail } });
     if (at === 0n) {
-      assert.deepEqual([...models.catalog.measurements(models.catalog.needDatabase("db"))], []);
+      assert.deepEqual([...models.catalog.measurements(models.catalog.requireDatabase("db"))], []);
     } else assert.deepEqual(pointsOf(models, shard.tip, "m"), points);
     assert.equal(await write(lines, { isStrict: true }), partial);
   }
@@ -163,7 +163,7 @@ test("SeriesWriteService cuts large bodies into slices and stores all of them", 
   const lines = Array.from({ length: 12_000 }, (_, i) => `m,host=h${i % 7000} v=${i}i ${i}`);
   assert.equal(await write(lines.join("\n")), "ok");
   const { catalog, index } = models;
-  const measurement = catalog.measurement(catalog.needDatabase("db"), "m");
+  const measurement = catalog.measurement(catalog.requireDatabase("db"), "m");
   assert.equal(index.seriesCount(measurement?.id ?? 0), 7000);
 });
 
@@ -175,7 +175,7 @@ test("SeriesWriteService.writeIn is undone with its transaction", async () => {
     throw new Error("undone");
   });
   await assert.rejects(failing, /undone/);
-  assert.equal(models.catalog.measurement(models.catalog.needDatabase("db"), "m"), undefined);
+  assert.equal(models.catalog.measurement(models.catalog.requireDatabase("db"), "m"), undefined);
   assert.equal(await write("m,a=1 v=2i 2"), "ok");
   const more = { ...request, lines: Buffer.from("m,a=1 v=3i 3") };
   await shard.execute((tx) => service.writeIn(tx, more));

@@ -79,7 +79,7 @@ export type LineWriteWatcher = (
 
 export class SeriesWriteService {
   /** Offloads bodies to other processes. It is set only if there are several shards. */
-  elsewhere: OffloadLineWrite | undefined;
+  offload: OffloadLineWrite | undefined;
   readonly writer: LineWriter;
   readonly #shard: Shard;
   readonly #clock: Clock;
@@ -125,7 +125,7 @@ export class SeriesWriteService {
    * Resolves the target of a body that another process holds, and calls `write`, which returns
    * whether it stored the body.
    */
-  writeHeld(
+  writeRemoteBody(
     request: LineWriteRequest,
     write: (source: LineSource) => Promise<boolean>,
   ): Promise<WriteReport | undefined> {
@@ -148,7 +148,7 @@ export class SeriesWriteService {
     this.#watcher?.(source.bytes, { databaseId: source.database.id, policy: source.policy.name });
     if (request.isAllOrNothing === true) return this.#writeAll(source);
     const writeHere = (): Promise<void> => this.#writeHere(source, request.isStrict === true);
-    const elsewhere = request.isUnordered === true ? this.elsewhere : undefined;
+    const elsewhere = request.isUnordered === true ? this.offload : undefined;
     await (elsewhere === undefined ? writeHere() : elsewhere(source, writeHere));
     return source.report;
   }
@@ -166,7 +166,7 @@ export class SeriesWriteService {
         const expected = `expected at most ${slice.lines}, or a write that may be partial`;
         throw new CronosError("TOO_LARGE", `Body has too many lines with new fields: ${expected}`);
       }
-      await (this.#shard.room() ?? this.#models.points.room());
+      await (this.#shard.backpressure() ?? this.#models.points.room());
       const next = this.#trySlice(source, at);
       if (next === "stored") return this.#shard.tipDurable().then(() => report);
       at = next;
@@ -192,7 +192,7 @@ export class SeriesWriteService {
     try {
       return this.#shard.run((tx) => {
         this.#checkStillThere(source);
-        catalog.beginGroups(tx, () => storage.windows());
+        catalog.initializeShardGroups(tx, () => storage.windows());
         const earlier = { tx, batch, source: { ...source, bytes, report: new WriteReport() } };
         this.writer.readSlice(earlier, 0, { lines: Infinity, bytes: Infinity, isOver });
         next = this.writer.readSlice({ tx, source, batch }, from, { ...slice, isOver });
@@ -212,7 +212,7 @@ export class SeriesWriteService {
     const durable: Promise<void>[] = [];
     for (let at = 0; at < length;) {
       for (let waits = 0; waits < WAITS_MAX; waits++) {
-        const room = this.#shard.room() ?? this.#models.points.room();
+        const room = this.#shard.backpressure() ?? this.#models.points.room();
         // Check again after every wait, because free capacity is guaranteed only within the current
         // tick.
         if (room === undefined) break;
@@ -264,7 +264,7 @@ export class SeriesWriteService {
     from: number,
   ): number {
     const { catalog, storage } = this.#models;
-    catalog.beginGroups(tx, () => storage.windows());
+    catalog.initializeShardGroups(tx, () => storage.windows());
     const next = this.writer.readSlice({ tx, source, batch }, from, { ...slice, isOver });
     const { torn } = source.report;
     if (isStrict && torn !== undefined) {
@@ -280,7 +280,7 @@ export class SeriesWriteService {
     if (torn === undefined) return;
     const { catalog, storage } = this.#models;
     this.#shard.run((tx) => {
-      catalog.beginGroups(tx, () => storage.windows());
+      catalog.initializeShardGroups(tx, () => storage.windows());
       for (const second of torn.newGroups) ensureShardGroup(tx, policy, second);
     });
   }
@@ -292,8 +292,8 @@ export class SeriesWriteService {
     lines,
   }: LineWriteRequest): LineSource {
     const { catalog } = this.#models;
-    const database = catalog.needDatabase(name);
-    const policy = catalog.needPolicy(database, policyName);
+    const database = catalog.requireDatabase(name);
+    const policy = catalog.requirePolicy(database, policyName);
     const precision = precisionOf(unit ?? "");
     // Use the wall clock. The shard's time may be ahead, which would expire points early or
     // timestamp them in the future.

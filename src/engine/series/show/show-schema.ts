@@ -172,7 +172,7 @@ export function selectedMeasurements(
 ): readonly Measurement[] {
   const database = databaseOf(state, statement.database);
   for (const { policy } of statement.sources) {
-    if (policy !== "") state.models.catalog.needPolicy(database, policy);
+    if (policy !== "") state.models.catalog.requirePolicy(database, policy);
   }
   return measurementsOf(state, database, statement.sources);
 }

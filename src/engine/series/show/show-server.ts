@@ -20,7 +20,7 @@ type Tables = readonly ResultSeries[];
 
 export function showDatabases({ models }: SeriesStatementContext, asker: QueryCaller): Tables {
   const all = models.catalog.databases.map(({ name }) => name);
-  const names = all.filter((name) => name !== serverDatabase && asker.sees(name));
+  const names = all.filter((name) => name !== serverDatabase && asker.maySee(name));
   return [
     resultTable(
       ["name"],

@@ -153,7 +153,7 @@ class CopyingQuery extends FeedConsumer<StoredContinuousQuery> {
         if (fed.kind === "gap") warn(`${title} missed points: it was behind for too long`);
         else await this.#copyWithRetries(() => this.#plan.copy(fed));
         if (this.isStopped) return;
-        lag.look(this.reader.lagMs);
+        lag.check(this.reader.lagMs);
         this.saveSoon();
       }
     } catch (error) {

@@ -152,7 +152,7 @@ export class ContinuousRunner {
     const runs = this.#queries.stateOf(query);
     const now = this.#now();
     const { shown, warn } = this.#options;
-    runs.lag?.look(this.stateOf(query).lagMs);
+    runs.lag?.check(this.stateOf(query).lagMs);
     // The first run skips the lag check, so downtime before this process started causes no warning.
     runs.lag ??= new LagWarnings(`Continuous query ${shown(query)}`, warn);
     let { done, ran } = content;

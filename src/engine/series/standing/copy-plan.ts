@@ -76,13 +76,13 @@ async function copyWrites(
       );
     }
   }
-  const rows = candidates.without(runner.batches(select, place, batches));
+  const rows = candidates.excludeCopied(runner.batches(select, place, batches));
   const { message } = await writeSelectInto(rows, select, parts.write);
   for (const removal of removals) {
     const groups = await runner.groupsOf(points, place, [removal]);
     for (const group of groups) candidates.add(group, [removal.time]);
   }
-  const settled = await candidates.settle(select, { place, parts });
+  const settled = await candidates.reconcile(select, { place, parts });
   return message ?? settled;
 }
 

@@ -74,7 +74,10 @@ export class WindowFiller {
    * Records the groups of a window that is sent again because of late points, and passes its rows
    * on.
    */
-  noted(window: TimeSpan, chunks: AsyncIterable<SeriesChunk>): AsyncIterable<SeriesChunk> {
+  rowsOfLateWindow(
+    window: TimeSpan,
+    chunks: AsyncIterable<SeriesChunk>,
+  ): AsyncIterable<SeriesChunk> {
     return this.#meetingHaving(this.#recordGroups(window, chunks));
   }
 

@@ -60,13 +60,13 @@ export function windowResultWriter(
       const most = hasUniformWindows(interval) ? from + count * interval.ns : groups.to;
       const part = { from, to: most < groups.to ? most : groups.to };
       const results = new StaleResultRemover(into, columns, tagColumns);
-      const { message } = await writeSelectInto(results.noted(rowsOf(part)), select, parts.write);
+      const { message } = await writeSelectInto(results.track(rowsOf(part)), select, parts.write);
       refused ??= message;
       const owners = (await ownersOf(part)).map((each) => ({
         ...each,
         name: targetMeasurementName(each, into),
       }));
-      await results.removeOthers(owners, part, { place, isOwnTime, parts });
+      await results.removeStale(owners, part, { place, isOwnTime, parts });
       if (results.count * 2 < VALUES_AT_ONCE) count *= 2n;
       else if (count > 1n) count /= 2n;
       from = part.to;

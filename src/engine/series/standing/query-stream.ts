@@ -249,7 +249,7 @@ class WindowStream {
       if (lost.includes(window)) continue;
       const chunks = this.#source.selectWindow(window);
       let held: SeriesChunk | undefined;
-      for await (const chunk of this.#filled?.noted(spanOf(window), chunks) ?? chunks) {
+      for await (const chunk of this.#filled?.rowsOfLateWindow(spanOf(window), chunks) ?? chunks) {
         if (held !== undefined) yield { kind: "rows", chunk: held, token: this.#token() };
         held = chunk;
       }

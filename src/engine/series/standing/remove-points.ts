@@ -37,7 +37,7 @@ export async function findPoints(
  */
 export async function removePoints(points: TargetPoints, parts: PointParts): Promise<void> {
   const { series, ...asked } = idsOf(points, parts);
-  if (series.size > 0) await parts.models.points.takeBack(asked);
+  if (series.size > 0) await parts.models.points.retract(asked);
 }
 
 interface StoredSeries extends IndividualPoints {
@@ -47,8 +47,8 @@ interface StoredSeries extends IndividualPoints {
 
 function idsOf({ target, name, series }: TargetPoints, parts: PointParts): StoredSeries {
   const { catalog, index } = parts.models;
-  const database = catalog.needDatabase(target.database);
-  const { id: policyId } = catalog.needPolicy(database, target.policy);
+  const database = catalog.requireDatabase(target.database);
+  const { id: policyId } = catalog.requirePolicy(database, target.policy);
   const measurementId = catalog.measurement(database, name)?.id;
   const found = new Map<number, TaggedTimestamps>();
   for (const each of measurementId === undefined ? [] : series) {
@@ -56,7 +56,7 @@ function idsOf({ target, name, series }: TargetPoints, parts: PointParts): Store
     const stored = present.map(
       ([key, value]) => [toBinaryString(key), toBinaryString(value)] as const,
     );
-    const id = index.look(parts.shard.tip, measurementId ?? 0, stored);
+    const id = index.lookUp(parts.shard.tip, measurementId ?? 0, stored);
     if (typeof id === "number") found.set(id, each);
   }
   const times = new Map(Array.from(found, ([id, each]) => [id, each.times]));

@@ -166,7 +166,7 @@ export class SeriesStreams {
         const title = `Stream ${JSON.stringify(name)} on ${database}`;
         const lag = known.get(title) ?? new LagWarnings(title, warn);
         this.#lags.set(title, lag);
-        lag.look(lagMs);
+        lag.check(lagMs);
       }
       if (this.#open.size > 0) this.#watchLags();
     });
@@ -189,7 +189,7 @@ export class SeriesStreams {
   /**
    * Fails the streams whose database or policy was dropped. Must be called when definitions change.
    */
-  defined(): void {
+  definitionsChanged(): void {
     for (const [stream, open] of this.#open) {
       try {
         open.check();

@@ -103,21 +103,21 @@ export class SeriesTasks {
 
   /** Starts all defined tasks. */
   start(): void {
-    this.defined();
+    this.definitionsChanged();
     this.#unwatchPermissions = this.#options.rights.onChange(() => this.#reconcile());
   }
 
   /** Must be called when definitions have changed. */
-  defined(): void {
+  definitionsChanged(): void {
     this.#plans.clear();
     this.#selects = undefined;
-    this.streams.defined();
+    this.streams.definitionsChanged();
     this.#reconcile();
   }
 
   /** Makes all tasks recheck their definitions and permissions. */
   #reconcile(): void {
-    this.users.look();
+    this.users.recheck();
     this.#continuous.changed();
     this.#copier.changed();
     this.#subscriptions?.changed();
@@ -153,7 +153,7 @@ export class SeriesTasks {
   }
 
   /** Summarizes the task reports as metrics. */
-  figures(): Pick<
+  statistics(): Pick<
     EngineStats,
     "seriesStreams" | "standingQueryLagMsMax" | "standingQueriesFailing"
   > {
@@ -169,7 +169,7 @@ export class SeriesTasks {
   async runContinuous(statement: StatementOf<"run continuous query">): Promise<void> {
     const { catalog, continuousQueries } = this.#options.models;
     const { name, condition } = statement;
-    const { id: databaseId } = catalog.needDatabase(statement.database);
+    const { id: databaseId } = catalog.requireDatabase(statement.database);
     const content = continuousQueries.get(databaseId, name);
     if (content === undefined) {
       throw seriesError("NOT_FOUND", `continuous query not found: ${name}`);

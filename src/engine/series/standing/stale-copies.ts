@@ -48,7 +48,7 @@ export class StaleCopyCandidates {
   }
 
   /** Passes on the rows that are being copied, and removes them from the candidates. */
-  async *without(chunks: AsyncIterable<SeriesChunk>): AsyncGenerator<SeriesChunk> {
+  async *excludeCopied(chunks: AsyncIterable<SeriesChunk>): AsyncGenerator<SeriesChunk> {
     for await (const chunk of chunks) {
       const times = this.#timesOf(chunk, this.#target);
       if (times !== undefined) for (const [time] of chunk.rows) times.delete(time as bigint);
@@ -60,7 +60,7 @@ export class StaleCopyCandidates {
    * Updates or deletes the candidates to match the SELECT's current result. Resolves with an error
    * message if the target rejected points.
    */
-  async settle(
+  async reconcile(
     select: SelectStatement,
     { place, parts }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryParts },
   ): Promise<string | undefined> {
@@ -73,12 +73,12 @@ export class StaleCopyCandidates {
       new Set(columnsWritten(select, { place, parts })),
     );
     const rows = this.#rowsOf(select, span, { place, parts });
-    const { message } = await writeSelectInto(results.noted(rows), select, parts.write);
+    const { message } = await writeSelectInto(results.track(rows), select, parts.write);
     for (const other of parts.queries().filter((each) => sharesColumns(each, select))) {
       const theirs = this.#rowsOf(other, windowsAround(other, span, parts), { place, parts });
       for await (const chunk of theirs) results.keep(chunk, other.into);
     }
-    await results.removeOthers(owners, span, { place, isOwnTime: () => true, parts });
+    await results.removeStale(owners, span, { place, isOwnTime: () => true, parts });
     return message;
   }
 

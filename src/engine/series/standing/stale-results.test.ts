@@ -12,10 +12,10 @@ async function* each(...chunks: SeriesChunk[]): AsyncGenerator<SeriesChunk> {
   yield* chunks;
 }
 
-test("StaleResultRemover.removeOthers() deletes results that were not rewritten, but not other columns", async () => {
+test("StaleResultRemover.removeStale() deletes results that were not rewritten, but not other columns", async () => {
   const target = { database: "db", policy: "rp", name: "t", isSameName: false };
   const results = new StaleResultRemover(target, new Set());
-  for await (const _ of results.noted(
+  for await (const _ of results.track(
     each(
       chunkOf(
         "a",
@@ -28,7 +28,7 @@ test("StaleResultRemover.removeOthers() deletes results that were not rewritten,
     ),
   ));
   const done: string[] = [];
-  await results.removeOthers(
+  await results.removeStale(
     [{ name: "t", tags: [["host", "a"]] }],
     { from: 0n, to: 100n },
     {

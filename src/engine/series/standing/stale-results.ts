@@ -56,7 +56,7 @@ export class StaleResultRemover {
     return this.#values.size;
   }
 
-  async *noted(chunks: AsyncIterable<SeriesChunk>): AsyncGenerator<SeriesChunk> {
+  async *track(chunks: AsyncIterable<SeriesChunk>): AsyncGenerator<SeriesChunk> {
     for await (const chunk of chunks) {
       for (const column of chunk.columns.slice(1)) this.#columns.add(column);
       this.keep(chunk);
@@ -78,7 +78,7 @@ export class StaleResultRemover {
     }
   }
 
-  async removeOthers(
+  async removeStale(
     owners: readonly TargetSeries[],
     span: TimeSpan,
     { place, isOwnTime, parts }: RemovalContext,

@@ -77,7 +77,7 @@ export class SubscriptionSender {
   written(lines: Uint8Array, at: ProbeLocation): void {
     if (this.#senders.running.size === 0) return;
     for (const probe of this.#probes.arrived(lines, at)) {
-      for (const sender of this.#senders.running.values()) sender.passOn(probe, at);
+      for (const sender of this.#senders.running.values()) sender.forwardProbe(probe, at);
     }
   }
 
@@ -154,7 +154,7 @@ class DestinationSender extends FeedConsumer<StoredSubscription> {
    * Forwards a probe if this subscription sends all points of the policy that the probe was written
    * to.
    */
-  passOn(probe: string, { databaseId, policy }: ProbeLocation): void {
+  forwardProbe(probe: string, { databaseId, policy }: ProbeLocation): void {
     const { content } = this.definition;
     if (databaseId !== this.definition.databaseId || policy !== content.policy) return;
     if (content.condition !== undefined || this.#passingOn >= FORWARDED_PROBES_MAX) return;

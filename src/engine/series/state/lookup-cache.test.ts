@@ -44,7 +44,7 @@ test("LookupCache keeps snapshots from before and after a new series apart", asy
   const open = () => openLocalSelectData({ shard, models, tags: new TagCache(index) });
   const before = open();
   shard.run((tx) => {
-    const series = index.look(tx, a.measurementId, [["dc", "x"]]);
+    const series = index.lookUp(tx, a.measurementId, [["dc", "x"]]);
     assert.ok(typeof series !== "number");
     index.create(tx, series);
     index.flush(tx);

@@ -25,7 +25,7 @@ const cases: readonly (readonly [string, readonly number[]])[] = [
 
 test("matchSeries() finds exactly the series for which a condition holds", async () => {
   const { models, shard } = await openQueryFixture(lines);
-  const measurement = must(models.catalog.measurement(models.catalog.needDatabase("db"), "m"));
+  const measurement = must(models.catalog.measurement(models.catalog.requireDatabase("db"), "m"));
   const place = { index: models.index, view: shard.tip, measurement };
   for (const [text, ids] of cases) {
     assert.deepEqual([...matchSeries(parseCondition(text), place)], ids, text);

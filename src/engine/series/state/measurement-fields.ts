@@ -37,7 +37,7 @@ export function fieldsInSpan(
   const { newestFields } = measurement;
   if (there === undefined && newestFields === measurement.fields) return newestFields;
   return newestFields.flatMap((field) => {
-    const forms = measurement.formsOf(field.name);
+    const forms = measurement.variantsOf(field.name);
     const inSpan = forms.filter(({ id }) => there?.has(id) ?? true);
     if (inSpan.length === 0) return [];
     if (forms.length === 1) return [field];
@@ -57,12 +57,12 @@ export function fieldTypesInSpan(
 ): readonly Field[] {
   const { newestFields } = measurement;
   const isPlain = ({ name, isSet }: Field): boolean => {
-    return isSet === true || measurement.formsOf(name).length === 1;
+    return isSet === true || measurement.variantsOf(name).length === 1;
   };
   if (newestFields.every(isPlain)) return newestFields;
   const there = span.fieldsOf(measurement);
   return newestFields.flatMap((field) => {
     if (isPlain(field)) return [field];
-    return measurement.formsOf(field.name).filter(({ id }) => there?.has(id) ?? true);
+    return measurement.variantsOf(field.name).filter(({ id }) => there?.has(id) ?? true);
   });
 }

@@ -101,7 +101,7 @@ export class StoredSelectData implements SelectData {
     const { catalog } = this.#state.models;
     const database = catalog.database(databaseName);
     if (database === undefined) throw databaseNotFound(databaseName);
-    return catalog.needPolicy(database, policyName).id;
+    return catalog.requirePolicy(database, policyName).id;
   }
 
   measurementNames(policyId: number): Iterable<string> {

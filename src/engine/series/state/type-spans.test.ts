@@ -19,7 +19,7 @@ test("splitAtTypeChanges() cuts a write where types change, so that no value is 
   const times = values.map((_value, weeks) => monday + BigInt(weeks) * week);
   await write(times.map((time, i) => `m v=${texts[i]} ${time}`).join("\n"));
   const { catalog } = models;
-  const m = catalog.measurement(catalog.needDatabase("db"), "m") ?? assert.fail();
+  const m = catalog.measurement(catalog.requireDatabase("db"), "m") ?? assert.fail();
   const points = times.map((time, i) => {
     const value = values[i] ?? assert.fail();
     const id = ["bigint", "string", "number"].indexOf(typeof value);

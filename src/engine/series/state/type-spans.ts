@@ -91,7 +91,7 @@ function* changesIn(
 ): Generator<number, void, undefined> {
   const mixed = new Map<number, string>();
   for (const field of measurement.newestFields) {
-    const forms = measurement.formsOf(field.name);
+    const forms = measurement.variantsOf(field.name);
     if (forms.length === 1 || field.isSet === true) continue;
     for (const { id } of forms) mixed.set(id, field.name);
   }

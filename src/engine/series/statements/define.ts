@@ -96,7 +96,7 @@ export function executeDdl(tx: Transaction, statement: DdlStatement, place: DdlC
     case "create binding":
       return createBinding(tx, statement, place);
     case "drop binding": {
-      const { id } = catalog.needDatabase(statement.database);
+      const { id } = catalog.requireDatabase(statement.database);
       if (models.bindings.remove(tx, id, statement.name)) return;
       throw seriesError("NOT_FOUND", `binding not found: ${statement.name}`);
     }
@@ -153,8 +153,8 @@ function createSubscription(
 ): void {
   const { name, policy, mode, destinations, condition } = statement;
   for (const destination of destinations) checkDestination(destination);
-  const database = catalog.needDatabase(statement.database);
-  catalog.needPolicy(database, policy);
+  const database = catalog.requireDatabase(statement.database);
+  catalog.requirePolicy(database, policy);
   if (subscriptions.get(database.id, name) !== undefined) {
     throw seriesError("ALREADY_EXISTS", "subscription already exists");
   }
@@ -174,8 +174,8 @@ function dropSubscription(
   { name, database: databaseName, policy }: StatementOf<"drop subscription">,
   { catalog, subscriptions }: SeriesModels,
 ): void {
-  const database = catalog.needDatabase(databaseName);
-  catalog.needPolicy(database, policy);
+  const database = catalog.requireDatabase(databaseName);
+  catalog.requirePolicy(database, policy);
   if (subscriptions.get(database.id, name)?.policy === policy) {
     subscriptions.remove(tx, database.id, name);
     return;
@@ -188,8 +188,8 @@ function createBinding(
   statement: StatementOf<"create binding">,
   { models: { catalog, bindings }, user }: DdlContext,
 ): void {
-  const database = catalog.needDatabase(statement.database);
-  catalog.needPolicy(database, statement.into.policy);
+  const database = catalog.requireDatabase(statement.database);
+  catalog.requirePolicy(database, statement.into.policy);
   const known = bindings.get(database.id, statement.name);
   const content = { text: printStatement(statement), user };
   if (known !== undefined && known.text !== content.text) {
@@ -209,7 +209,7 @@ function alterMeasurement(
   const { name, change } = statement;
   const databaseName = statement.database === "" ? requested : statement.database;
   if (databaseName === "") throw seriesError("INVALID_ARGUMENT", "database name required");
-  const measurement = catalog.measurement(catalog.needDatabase(databaseName), name);
+  const measurement = catalog.measurement(catalog.requireDatabase(databaseName), name);
   if (measurement === undefined) throw seriesError("NOT_FOUND", `measurement not found: ${name}`);
   if (measurement.pending !== undefined && waitsForMeasurementChange(statement)) {
     throw seriesError("CONFLICT", `measurement ${name} is still being changed: try again`);

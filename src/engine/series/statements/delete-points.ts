@@ -39,7 +39,7 @@ export async function deletePoints(
   { sources, condition }: StatementOf<"delete">,
   state: SeriesStatementContext,
 ): Promise<void> {
-  const database = state.models.catalog.needDatabase(state.database);
+  const database = state.models.catalog.requireDatabase(state.database);
   const { range, rest } = splitCondition(condition, { now: state.now, zone: undefined });
   const { from = TIME_MIN, to = TIME_MAX } = range;
   for (const measurement of measurementsOf(state, database, sources)) {

@@ -61,7 +61,7 @@ export async function dropShard(id: bigint, parts: DropWindowParts): Promise<voi
   const shards = windowsAsInfluxShards(models, await models.points.windows());
   const found = shards.find((each) => BigInt(each.id) === id);
   if (found === undefined) return;
-  const database = models.catalog.needDatabase(found.database);
+  const database = models.catalog.requireDatabase(found.database);
   // Seal first, because dropWindow() finds series only in blocks.
   await models.points.seal();
   const { policyId, startHour } = found;

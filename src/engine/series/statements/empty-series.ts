@@ -34,7 +34,7 @@ export async function removeEmptySeries(
     const policyIds = policiesNow();
     const part = seriesIds.subarray(at, at + SERIES_PER_OPERATION);
     const asked = { seriesIds: part, policyIds, but: doomed?.at };
-    const gone = await points.withEmpty(asked, (tx, empty) => {
+    const gone = await points.withEmptySeries(asked, (tx, empty) => {
       // Check again if the point store or the policies have changed, because the result may have
       // missed points.
       if (models.points !== points || String(policiesNow()) !== String(policyIds)) return undefined;

@@ -40,7 +40,7 @@ test("an interrupted change resumes from its stored state, and includes later wr
     [{ kind: "drop field", field: "w" }, 'm,h=z,k=0 w="text" -1'],
   ] as const;
   for (const [change, line] of steps) {
-    const measurement = must(catalog.measurement(catalog.needDatabase("db"), "m"));
+    const measurement = must(catalog.measurement(catalog.requireDatabase("db"), "m"));
     await shard.execute((tx) => beginMeasurementChange(tx, { measurement, change }, models));
     for (const each of [catalog, index]) each.rebuild(shard.tip);
     await write(line);

@@ -167,7 +167,7 @@ class ChangeWork {
       const of = { policy, measurementId: this.#id, fields: this.#measurement.fields.length };
       const asking = views.ask(owner, "export", { ...of, seriesIds: own, from });
       const piece = await asking.finally(views.release);
-      await (shard.room() ?? models.points.room());
+      await (shard.backpressure() ?? models.points.room());
       await this.#execute((tx) => {
         if (isKept()) this.#store(tx, piece.batch, names);
       });
@@ -189,7 +189,7 @@ class ChangeWork {
       const tags = index.binaryTagsOf(tx, this.#id, id);
       // Skip a series that was dropped after its points were read.
       if (tags === undefined) continue;
-      const found = index.look(tx, this.#id, withRenamedValue(tags, names));
+      const found = index.lookUp(tx, this.#id, withRenamedValue(tags, names));
       targets.set(id, typeof found === "number" ? found : index.create(tx, found));
     }
     index.flush(tx);

@@ -53,7 +53,7 @@ test("run() shows only visible databases", async () => {
   const { ask } = await openQueryFixture();
   const none = '"series":[{"name":"databases","columns":["name"]}]';
   assert.equal(
-    await ask("SHOW DATABASES", { asker: { ...localQueryCaller, sees: () => false } }),
+    await ask("SHOW DATABASES", { asker: { ...localQueryCaller, maySee: () => false } }),
     none,
   );
 });

@@ -79,7 +79,7 @@ export class QueryService {
     this.#selects = new SelectStatementRunner(options);
     this.registry = new QueryRegistry(options.clock, options.limits);
     this.#scheduler = new QueryScheduler(options.clock);
-    options.memory.onFull(() => this.registry.endUnread());
+    options.memory.onFull(() => this.registry.evictIdle());
   }
 
   /** Changes the limits for statements that start later. */

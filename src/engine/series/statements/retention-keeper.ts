@@ -120,7 +120,7 @@ export class RetentionEnforcer {
       tx.useReserve();
       const policy = currentPolicyOf(window, this.#options);
       if (policy === undefined || !window.isDoomed(policy)) return;
-      models.catalog.noteCut(tx, policy.id, endOf(policy, window.at.startHour));
+      models.catalog.recordRetentionCutoff(tx, policy.id, endOf(policy, window.at.startHour));
     });
   }
 

@@ -133,7 +133,7 @@ export class SelectStatementRunner {
   ): AsyncGenerator<ResultSeries, void, undefined> {
     const into = must(statement.into);
     const database = into.database === "" ? run.request.database : into.database;
-    this.#options.models.catalog.needDatabase(database);
+    this.#options.models.catalog.requireDatabase(database);
     const chunks = this.#chunks(statement, run);
     const target = { ...statement, into: { ...into, database } };
     const { count, message } = await writeSelectInto(chunks, target, this.#options.write);
@@ -156,8 +156,8 @@ export class SelectStatementRunner {
     try {
       const context = this.#contextOf(
         run,
-        counters?.over(data) ?? data,
-        shards && (counters?.overShards(shards) ?? shards),
+        counters?.wrap(data) ?? data,
+        shards && (counters?.wrapShards(shards) ?? shards),
       );
       let rows = 0;
       for await (const chunk of this.#options.select(statement, context)) {

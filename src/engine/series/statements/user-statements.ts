@@ -62,7 +62,7 @@ export async function auditAccessStatement(
   const operation = operations[statement.kind];
   if (operation === undefined || asker?.label === undefined) return;
   const detail = printStatement(statement);
-  await changes?.note({ name: toBinaryString(asker.label) }, { operation, detail });
+  await changes?.record({ name: toBinaryString(asker.label) }, { operation, detail });
 }
 
 /**

@@ -299,7 +299,7 @@ export class Aggregation {
     if (!isFilled || times.length === 0) return times.length === 0 ? emptySeries : series;
     const hasAllWindows = scan.buckets.isDense && !ownTimes && singles === slots.length;
     if (hasAllWindows || leaf.grid.isFull(series)) return series;
-    const filled = await pacer.run(leaf.grid.spread(series));
+    const filled = await pacer.run(leaf.grid.padEmptyWindows(series));
     fillValues(filled.values, { fill, isCount: call.name === "count", type });
     return filled;
   }
@@ -343,7 +343,7 @@ class Grid {
   }
 
   /** Returns the series with a null inserted for every window that has no value. */
-  *spread(series: CallSeries): PausableWork<CallSeries & { values: Value[] }> {
+  *padEmptyWindows(series: CallSeries): PausableWork<CallSeries & { values: Value[] }> {
     const times = yield* this.#starts(series.times);
     const values: Value[] = [];
     const points: (Points | undefined)[] = [];

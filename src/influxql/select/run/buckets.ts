@@ -72,7 +72,7 @@ export class TimeBuckets {
   locate(startHour: number, offset: number): number {
     const grid = this.#uniform;
     if (grid === undefined) return this.#locateSlowly(startHour, offset);
-    const place = grid.placeOf(startHour, offset);
+    const place = grid.windowIndexOf(startHour, offset);
     this.endOffset = grid.endOffset;
     if (this.#denseCount > 0) return place;
     const known = this.#slots.get(place);
@@ -152,7 +152,7 @@ class UniformGrid {
     this.#originPlace = floorDivide(origin - interval.offsetNs, interval.ns);
   }
 
-  placeOf(startHour: number, offset: number): number {
+  windowIndexOf(startHour: number, offset: number): number {
     if (startHour !== this.#hour) {
       const at = BigInt(startHour) * HOUR_NS_BIG - this.#shift;
       const place = floorDivide(at, this.#lengthNs);

@@ -177,10 +177,10 @@ export class SelectRun {
   /**
    * For a seamless SELECT, returns the windows whose rows depend on the group's points in `span`.
    */
-  async reach(group: ResultGroup, span: TimeWindow): Promise<TimeWindow> {
+  async affectedWindows(group: ResultGroup, span: TimeWindow): Promise<TimeWindow> {
     const bounds = this.#within({ from: span.start, to: span.end - 1n });
     if (this.#seamless === undefined || bounds.from > bounds.to) return span;
-    return this.#seamless.reach(group, bounds);
+    return this.#seamless.affectedWindows(group, bounds);
   }
 
   #within({ from, to }: Pick<TimeBounds, "from" | "to">): TimeBounds {

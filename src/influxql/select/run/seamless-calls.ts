@@ -77,7 +77,7 @@ export class SeamlessCalls {
   }
 
   /** Returns the windows whose results depend on the points within the bounds. */
-  async reach(group: ResultGroup, bounds: TimeBounds): Promise<TimeWindow> {
+  async affectedWindows(group: ResultGroup, bounds: TimeBounds): Promise<TimeWindow> {
     const span = this.#windowsOf(bounds);
     let all = span;
     for (const line of this.#timelines(group, span))

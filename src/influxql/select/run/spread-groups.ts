@@ -143,7 +143,7 @@ export class ShardedGroups {
         const own = asked.groups.get(group) ?? { series: [], places: [] };
         byShard.set(shard, asked);
         asked.groups.set(group, own);
-        own.series.push(asked.sources.asked(stream));
+        own.series.push(asked.sources.toRequestedSeries(stream));
         own.places.push(place);
         if (++place % STREAMS_PER_STEP === 0) yield;
       }
@@ -215,7 +215,7 @@ export class ShardedGroups {
       if (shard === undefined) return;
       const places = owners.flatMap((owner, place) => (owner === shard ? [place] : []));
       const sources = new Sources();
-      const series = places.map((place) => sources.asked(must(streams[place])));
+      const series = places.map((place) => sources.toRequestedSeries(must(streams[place])));
       const answer = await shards.scan(shard, { ...wanted, sources: sources.all, series });
       for (const [at, place] of places.entries()) pages[place] = answer[at];
     });
@@ -238,7 +238,7 @@ class Sources {
     return [...this.#places.keys()];
   }
 
-  asked({ series, tags }: PointStream): RequestedSeries {
+  toRequestedSeries({ series, tags }: PointStream): RequestedSeries {
     const { source, id, filter, binding } = must(series);
     const place = this.#places.get(source) ?? this.#places.size;
     this.#places.set(source, place);

@@ -29,7 +29,7 @@ export interface RaceLaneOptions {
 export class RaceLane {
   readonly source: CandidateSource;
   /** The entries that were read ahead and are not yet consumed. */
-  held = new Fifo<CandidateEntry>();
+  buffered = new Fifo<CandidateEntry>();
   /** The id keys that were still buffered when read-ahead reached the end of the source. */
   rest: ReadonlySet<Key> | undefined;
   isInOrder: boolean;
@@ -57,24 +57,24 @@ export class RaceLane {
   }
 
   get canReadAhead(): boolean {
-    return this.rest === undefined && this.held.size < BUFFERED_ENTRIES_MAX;
+    return this.rest === undefined && this.buffered.size < BUFFERED_ENTRIES_MAX;
   }
 
-  get promise(): number {
+  get matchRatio(): number {
     return (this.matched + 1) / (this.missed + 1);
   }
 
   /** Reads one row ahead. Returns true at the end of the source. */
   readAhead(): boolean {
     const step = this.#next();
-    if (step.done === true) this.rest = new Set(Array.from(this.held, ({ idKey }) => idKey));
-    else if (step.value !== undefined) this.held.push(step.value);
+    if (step.done === true) this.rest = new Set(Array.from(this.buffered, ({ idKey }) => idKey));
+    else if (step.value !== undefined) this.buffered.push(step.value);
     return step.done === true;
   }
 
   /** Returns the next entry, undefined if a row was skipped, or null at the end of the source. */
   draw(): CandidateEntry | undefined | null {
-    const held = this.held.shift();
+    const held = this.buffered.shift();
     if (held !== undefined) return held;
     const step = this.#next();
     return step.done === true ? null : step.value;
@@ -94,7 +94,7 @@ export class RaceLane {
     const sort = sortFieldsOfSource(this.source) ?? [];
     const head = documentRowPrefix(bucketId);
     const entries: CandidateEntry[] = [];
-    for (const entry of this.held) {
+    for (const entry of this.buffered) {
       const { idKey } = entry;
       const row = entry.sortKey === undefined ? view.get(head + idKey) : undefined;
       if (row !== undefined) counts.documents++;
@@ -103,10 +103,10 @@ export class RaceLane {
       if (sortKey === undefined) return;
       if (entries.push({ idKey, sortKey }) % STEP_ENTRIES === 0) yield undefined;
     }
-    this.held = new Fifo();
+    this.buffered = new Fifo();
     const compare = (a: CandidateEntry, b: CandidateEntry): number =>
       compareKeys(a.sortKey ?? "", b.sortKey ?? "");
-    for (const entry of yield* sortedInSteps(entries, compare)) this.held.push(entry);
+    for (const entry of yield* sortedInSteps(entries, compare)) this.buffered.push(entry);
     this.isInOrder = true;
   }
 

@@ -57,9 +57,9 @@ export function nearPlan(
     const { search: keys, index } = rules;
     if (!(keys instanceof GeoKeys) || !indexHasAllMatches(rules, wanted)) return [];
     const field = keys.fields.find(({ path }) => path === node.path);
-    const reach = field?.space.reachFrom(near.origin);
+    const reach = field?.space.distanceBoundsFrom(near.origin);
     if (field === undefined || reach === undefined) return [];
-    const own = keys.headsFor(field, searchConditions(wanted));
+    const own = keys.prefixesFor(field, searchConditions(wanted));
     const heads = own.map((head) => indexEntryPrefix(index.id) + head);
     return { rules, search: { field, heads, near, reach } };
   });

@@ -154,7 +154,7 @@ export class SourceRace {
   };
 
   #isComplete(): boolean {
-    return this.#ended.some(({ held }) => held.size === 0);
+    return this.#ended.some(({ buffered: held }) => held.size === 0);
   }
 
   #bestLane(needsOrder: boolean): RaceLane | undefined {
@@ -162,7 +162,7 @@ export class SourceRace {
     let best = this.#ended.find(isUsable);
     if (best !== undefined) return best;
     for (const lane of this.#lanes) {
-      if (isUsable(lane) && (best === undefined || lane.promise > best.promise)) best = lane;
+      if (isUsable(lane) && (best === undefined || lane.matchRatio > best.matchRatio)) best = lane;
     }
     return best ?? (needsOrder ? this.#inOrder : undefined);
   }
@@ -202,7 +202,7 @@ export class SourceRace {
   #noteEnd(lane: RaceLane): void {
     if (this.#ended.push(lane) > 1) return;
     // Reading twice the lane's entries costs about half as much as sorting its documents.
-    this.#orderedReadBudget = this.#plan.hasLimit ? 2 * lane.held.size : 0;
+    this.#orderedReadBudget = this.#plan.hasLimit ? 2 * lane.buffered.size : 0;
   }
 
   #close(): void {

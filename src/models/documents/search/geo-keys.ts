@@ -82,7 +82,7 @@ export class GeoKeys {
   }
 
   /** Returns the key prefixes that a search on this geo field must read. */
-  headsFor({ head }: GeoField, conditions: SearchConditions): readonly Key[] {
+  prefixesFor({ head }: GeoField, conditions: SearchConditions): readonly Key[] {
     const groups = this.#groups.groupsFor(conditions) ?? [ALL_DOCUMENTS_GROUP];
     return groups.map((group) => head + group).sort();
   }
@@ -98,7 +98,7 @@ export class GeoKeys {
       const cells = area && field?.space.covering(area);
       if (field === undefined || cells === undefined) continue;
       const ranges = overlappingRanges(cells, field.space);
-      return this.headsFor(field, conditions).flatMap((head) => {
+      return this.prefixesFor(field, conditions).flatMap((head) => {
         return ranges.map(({ start, end }) => ({ start: head + start, end: head + end }));
       });
     }

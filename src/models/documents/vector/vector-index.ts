@@ -123,7 +123,7 @@ function valueAt(document: Buffer, path: string): RawValue | undefined {
     if (value.type !== bsonTypes.document) return undefined;
     const found = findElement(value.bytes, value.at, Buffer.from(name, "utf8"));
     if (found === undefined) return undefined;
-    value = found.keep();
+    value = found.toRawValue();
   }
   return value;
 }

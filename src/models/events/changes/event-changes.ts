@@ -156,7 +156,7 @@ export class EventChanges {
    * Returns the locations that the dedup index has for this id. Inside an operation, pass the
    * transaction as `tip`.
    */
-  placesOf(topic: Topic, id: string, tip: ReadView = this.#shard.tip): readonly EventLocation[] {
+  locationsOf(topic: Topic, id: string, tip: ReadView = this.#shard.tip): readonly EventLocation[] {
     return findEventsById({ tip, view: tip }, this.#dedup, { topic, id }).places;
   }
 

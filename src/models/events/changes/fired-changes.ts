@@ -68,7 +68,7 @@ export class FiredChanges {
   /** Adds the event unless it is finished, and returns its state. */
   add(place: EventLocation): EventState {
     const change = this.#states.find(place);
-    const state = this.#states.of(change);
+    const state = this.#states.combinedState(change);
     if (!isUnfinished(state)) return state;
     let changes = this.#changes.get(place.partition);
     if (changes === undefined) this.#changes.set(place.partition, (changes = new Map()));
@@ -104,7 +104,9 @@ export class FiredChanges {
       const event = this.#eventOf(change);
       if (event === undefined) continue;
       const groups = [...change.partition.positions].filter((group) => !group.ephemeral);
-      const doneIn = groups.filter((group) => !isUnfinished(this.#states.in(group, change)));
+      const doneIn = groups.filter(
+        (group) => !isUnfinished(this.#states.stateInGroup(group, change)),
+      );
       moves.push({ change, event, doneIn });
     }
     return moves;

@@ -27,7 +27,7 @@ export function eventStateAt(
   // fired yet.
   if (isPending(view, place)) return "pending";
   const states = new FiredStates(view, open);
-  return states.of(states.find(place));
+  return states.combinedState(states.find(place));
 }
 
 export function isPending(view: ReadView, { partition, offset }: EventLocation): boolean {
@@ -74,17 +74,17 @@ export class FiredStates {
   }
 
   /** Returns the event's combined state across all stored groups. */
-  of(event: FiredEvent): EventState {
+  combinedState(event: FiredEvent): EventState {
     const states: EventState[] = [];
     for (const group of event.partition.positions) {
-      if (!group.ephemeral) states.push(this.in(group, event));
+      if (!group.ephemeral) states.push(this.stateInGroup(group, event));
     }
     if (states.length === 0 && event.block === undefined) return "acknowledged";
     return combineGroupStates(states);
   }
 
   /** Returns the event's state in one group. */
-  in(group: GroupPartitionState, event: FiredEvent): EventState {
+  stateInGroup(group: GroupPartitionState, event: FiredEvent): EventState {
     const state = group.whereIs(this.#view, event);
     if (state !== "out") return state;
     const holder = this.holderOf(group, event.offset);

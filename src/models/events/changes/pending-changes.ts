@@ -57,7 +57,7 @@ class PartitionEdits {
   readonly offsets: number[] = [];
   /** The result of the previous block lookup, cached because events mostly come in offset order. */
   lastEdit: Edit | undefined;
-  lastRun: DueSpan | undefined;
+  lastSpan: DueSpan | undefined;
 
   constructor(partition: Partition) {
     this.partition = partition;
@@ -144,12 +144,12 @@ export class PendingChanges {
     event: { readonly due: number; readonly offset: number },
   ): boolean {
     const { due, offset } = event;
-    const last = edits.lastRun;
+    const last = edits.lastSpan;
     const skipped = offset - (last?.offset ?? 0);
     if (last?.due === due && skipped >= 0 && skipped < last.count) return true;
     const span = findDueSpan(this.#tx, edits.partition, event);
     if (span === undefined) return false;
-    edits.lastRun = span;
+    edits.lastSpan = span;
     edits.spans.set(dueSpanKey(edits.partition, span.due, span.offset), span);
     return true;
   }

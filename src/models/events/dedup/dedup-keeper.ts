@@ -107,14 +107,14 @@ export class DedupMaintenance {
    * Indexes a block that was moved here from another shard. The block's topic is still closed, so
    * `topic` is a temporary open copy.
    */
-  arrived(view: ReadView, topic: Topic, place: PartitionBlock): void {
+  indexMovedBlock(view: ReadView, topic: Topic, place: PartitionBlock): void {
     this.#addBlock(view, topic, place);
     this.#schedule();
   }
 
   /**
-   * Indexes a topic that was just opened. If `hasIds` is true, arrived() has already indexed all of
-   * its blocks.
+   * Indexes a topic that was just opened. If `hasIds` is true, indexMovedBlock() has already
+   * indexed all of its blocks.
    */
   opened(view: ReadView, topic: Topic, hasIds: boolean): void {
     for (const partition of topic.partitions) {

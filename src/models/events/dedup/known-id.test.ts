@@ -20,7 +20,7 @@ async function isKnown(db: EngineFixture): Promise<boolean> {
 }
 
 async function fail(db: EngineFixture, inbox: Inbox, delayMs: number): Promise<void> {
-  await db.quiet();
+  await db.waitForIdle();
   const [{ deliveryId } = { deliveryId: "" }] = inbox.take();
   await db.events.settleEncoded(deliveryId, { ok: false, error: "no", delayMs });
 }
@@ -39,7 +39,7 @@ const unfinished: Record<string, [string, (db: EngineFixture) => Promise<unknown
       await db.events.createGroup("g", "t");
       (await db.subscribe({ group: "other" })).isAcking = true;
       await db.publish("a");
-      await db.quiet();
+      await db.waitForIdle();
     },
   ],
   "waiting for a retry": [
@@ -57,7 +57,7 @@ const unfinished: Record<string, [string, (db: EngineFixture) => Promise<unknown
       const perKey = { tag: "user", rate: { events: 1, perMs: wait - hour } };
       await db.events.limitGroup("g", "t", { perKey });
       for (const id of ["first", "a"]) await db.publish(id, db.now, { meta: { user: "ann" } });
-      await db.quiet();
+      await db.waitForIdle();
     },
   ],
 };
@@ -175,7 +175,7 @@ test("an id that is replaced again and again has few entries, and stays known", 
   (await db.subscribe()).isAcking = true;
   for (let k = 0; k < 80; k++) {
     await db.events.publish(db.event("a"), { replace: true });
-    await db.quiet();
+    await db.waitForIdle();
   }
   await db.events.publish(db.event("a", db.now + wait), { replace: true });
   for (const between of [async () => {}, () => db.kill()]) {

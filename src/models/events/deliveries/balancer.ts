@@ -43,10 +43,10 @@ export class Balancer {
 
   /** Checks the group periodically for as long as its events may need rebalancing. */
   watch(group: Group): void {
-    if (group.look !== undefined) return;
+    if (group.balanceTimer !== undefined) return;
     if (!hasSurplus(group) && !isUneven(group) && !mayInvertPriorities(group)) return;
-    group.look = this.#clock.after(CHECK_INTERVAL_MS, () => {
-      group.look = undefined;
+    group.balanceTimer = this.#clock.after(CHECK_INTERVAL_MS, () => {
+      group.balanceTimer = undefined;
       if (this.#closed) return;
       if (mayInvertPriorities(group)) this.#shareUrgent(group);
       if (isUneven(group)) this.#share(group);
@@ -58,14 +58,15 @@ export class Balancer {
     const now = this.#clock.monotonic();
     const members = Array.from(group.members.values());
     // Members that responded recently will take the remaining events.
-    if (members.some(({ heardAt }) => now < heardAt + SILENCE_MS)) return this.watch(group);
+    if (members.some(({ respondedAt: heardAt }) => now < heardAt + SILENCE_MS))
+      return this.watch(group);
     for (const member of members) {
       if (!couldTakeMore(member)) continue;
       member.allowedAt ??= now;
       if (now < member.allowedAt + SILENCE_MS) continue;
       member.allowedAt = now - SILENCE_MS + DOUBLING_INTERVAL_MS;
       member.pace.allow(member.pace.window * 2);
-      member.queueUp();
+      member.updateAvailability();
     }
     if (group.available.size > 0) this.#dispatcher.requestPump(group);
     else this.watch(group);
@@ -82,7 +83,7 @@ export class Balancer {
         ({ sentAt, spans, retries }) => sentAt <= old && [...spans, ...retries].every(isWanted),
       );
       if (waiting.length === 0) continue;
-      member.pace.stalled(member.inWork);
+      member.pace.stalled(member.inProgress);
       this.#dispatcher.takeBack(member, waiting, "Another consumer was free");
     }
     this.watch(group);
@@ -106,7 +107,7 @@ export class Balancer {
         return delivery.sentAt <= old && quicker.some((other) => hasPassed(other, delivery));
       });
       if (waiting.length === 0) continue;
-      member.pace.stalled(member.inWork);
+      member.pace.stalled(member.inProgress);
       this.#dispatcher.takeBack(member, waiting, "Another consumer was quicker");
     }
   }

@@ -13,7 +13,7 @@ async function limited(t: TestContext, limits: GroupLimits) {
   const replace = async (payload: string): Promise<void> => {
     const event = db.event("a", db.now, { payload, meta: { k: "ann" } });
     await db.events.publish(event, { replace: true });
-    await db.quiet();
+    await db.waitForIdle();
   };
   return { db, replace };
 }
@@ -51,7 +51,7 @@ test("a remote handler's concurrency slot is freed when it responds or its lease
   await replace("third");
   assert.equal(received.length, 2);
   await assert.rejects(db.events.settleEncoded(lastId(), { ok: true }), { code: "NOT_FOUND" });
-  await db.quiet();
+  await db.waitForIdle();
   assert.equal(received.length, 3);
 });
 

@@ -47,7 +47,10 @@ export class CancelledWork {
     this.extend(delivery, ms);
   }
 
-  /** Adds the group's tracked deliveries to its limiter again, after GroupLimiter.forgetWork(). */
+  /**
+   * Adds the group's tracked deliveries to its limiter again, after
+   * GroupLimiter.resetRunningCounts().
+   */
   countAgain(group: Group): void {
     for (const delivery of this.#all.keys()) if (delivery.group === group) count(delivery);
   }
@@ -72,7 +75,7 @@ export class CancelledWork {
     const { member, keys = [], group, leaseKey } = delivery;
     if (leaseKey !== undefined) this.#write((tx) => tx.delete(leaseKey));
     if (member !== undefined) member.cancelledWork--;
-    member?.queueUp();
+    member?.updateAvailability();
     for (const key of keys) group.limiter?.end(key);
   }
 

@@ -173,7 +173,7 @@ export class Consumers {
     // If the shard accepts no writes now, the next consumer that leaves tries again.
     await this.#options.shard
       .execute((tx) => {
-        this.removeLeft(tx);
+        this.removeEndedGroups(tx);
         this.#removeAwaited(tx, [group.topic]);
       })
       .catch(() => undefined);
@@ -182,7 +182,7 @@ export class Consumers {
   /** Lets the member hold this many events, regardless of its measured speed. */
   allow(member: Member, credits: number): void {
     member.pace.allow(credits);
-    member.queueUp();
+    member.updateAvailability();
     this.#dispatcher.requestPump(member.group);
   }
 
@@ -216,7 +216,7 @@ export class Consumers {
     await this.#options.shard.execute((tx) => {
       this.#checkExists(group);
       this.#options.groups.remove(tx, group);
-      this.#options.results.skipping(tx, group.topic);
+      this.#options.results.recheckTopic(tx, group.topic);
       tx.onApplied(() => {
         this.#options.onGroupRemoved();
         this.end(group, `Group ${group.name} was deleted`);
@@ -258,12 +258,12 @@ export class Consumers {
 
   /** Removes ended ephemeral groups, and unused topics that were created only by subscribing. */
   forgetUnused(tx: Transaction): void {
-    this.removeLeft(tx);
+    this.removeEndedGroups(tx);
     this.#removeAwaited(tx, Array.from(this.#options.catalog.topics()));
   }
 
   /** Removes the ephemeral groups whose subscription has ended. */
-  removeLeft(tx: Transaction): void {
+  removeEndedGroups(tx: Transaction): void {
     const left = [...this.#endedGroups].filter(({ isInUse }) => !isInUse);
     for (const group of left) if (this.#exists(group)) this.#options.groups.remove(tx, group);
     tx.onApplied(() => {
@@ -297,7 +297,11 @@ export class Consumers {
 
   #ensureGroup(tx: Transaction, request: SubscribeRequest, name: string): Group {
     const { catalog, groups } = this.#options;
-    const topic = catalog.await(tx, request.topic, request.from === "earliest" ? "forget" : "keep");
+    const topic = catalog.ensureProvisional(
+      tx,
+      request.topic,
+      request.from === "earliest" ? "forget" : "keep",
+    );
     const ephemeral = request.group === undefined;
     const id = request.privateGroup?.id;
     const group = groups.ensure(tx, topic, { name, ephemeral, id });
@@ -330,8 +334,8 @@ export class Consumers {
   ): void {
     const { group, at, target } = move;
     this.#options.groups.seek(tx, group, { at, target });
-    this.#dispatcher.voidPartition(group, at, `Group ${group.name} was moved`);
-    this.#options.results.skipping(tx, group.topic);
+    this.#dispatcher.revokePartition(group, at, `Group ${group.name} was moved`);
+    this.#options.results.recheckTopic(tx, group.topic);
   }
 
   #join(
@@ -346,7 +350,7 @@ export class Consumers {
     if (namesake !== undefined) {
       // An id in this list may have been rejected since. It must not claim the retry, which no
       // handler has.
-      heldIds = heldIds?.filter((id) => dispatcher.open.find(id)?.isOut === true);
+      heldIds = heldIds?.filter((id) => dispatcher.open.find(id)?.isOpen === true);
       const reason = `Subscription ${request.id} was opened again`;
       this.#remove(namesake, { kind: "gone", error: reason });
       namesake.subscriber.ended(reason);
@@ -379,7 +383,7 @@ export class Consumers {
     if (request.moved !== undefined) this.#dispatcher.buffer(member);
     group.lastRebalanceAt = clock.now();
     for (const other of group.members.values()) {
-      if (other.isStuck) this.#dispatcher.relieve(other);
+      if (other.isStuck) this.#dispatcher.relieveStuckMember(other);
     }
     this.#dispatcher.requestPump(group);
     return member;
@@ -391,7 +395,7 @@ export class Consumers {
     group.lastRebalanceAt = this.#options.clock.now();
     const { brokeOn, error = "" } = ending.kind === "gone" ? ending : {};
     if (brokeOn !== undefined) this.#dispatcher.start(brokeOn);
-    this.#dispatcher.left(member);
+    this.#dispatcher.memberLeft(member);
     if (ending.kind === "closed") return;
     const delayMs = group.topic.settings.retryBackoffMs;
     const notAtFault = { ok: false, error: "", delayMs, isPostponed: true } as const;

@@ -58,7 +58,7 @@ export class DeliveryResponses {
     // that.
     if (this.isInTransaction) return this.#parts.shard.execute(() => 0);
     const known = typeof delivery === "string" ? this.#dispatcher.open.find(delivery) : delivery;
-    if (known?.isOut === true) return this.#answered(known, outcome);
+    if (known?.isOpen === true) return this.#answered(known, outcome);
     this.#dispatcher.cancelledWork.end(delivery);
     const id = typeof delivery === "string" ? delivery : delivery.deliveryId;
     return this.#settleLate(id, outcome);
@@ -73,7 +73,7 @@ export class DeliveryResponses {
     const delivery = this.#outOrLeased(id);
     if (delivery !== undefined) {
       tx.onApplied(() => {
-        this.#dispatcher.heardOf(delivery);
+        this.#dispatcher.recordResponse(delivery);
         if (outcome.ok) this.#keepPace(delivery);
       });
     }
@@ -101,12 +101,12 @@ export class DeliveryResponses {
    */
   extend(delivery: Delivery | string, ms?: number): number {
     const known = typeof delivery === "string" ? this.#outOrLeased(delivery) : delivery;
-    if (known === undefined || !known.isOut || known.isSettling) {
+    if (known === undefined || !known.isOpen || known.isSettling) {
       this.#dispatcher.cancelledWork.extend(delivery, ms);
       throw unknownDeliveryError();
     }
     const leaseMs = ms ?? known.ackTimeoutMs;
-    this.#dispatcher.heardOf(known);
+    this.#dispatcher.recordResponse(known);
     this.#dispatcher.start(known);
     this.#dispatcher.extend(known, leaseMs);
     known.isExtended = true;
@@ -116,7 +116,7 @@ export class DeliveryResponses {
   /** Stores a progress report. Throws NOT_FOUND if the delivery is not in progress. */
   reportProgress(tx: Transaction, id: string, progress: string): void {
     const delivery = this.#outOrLeased(id);
-    if (delivery === undefined || !delivery.isOut || delivery.isStored)
+    if (delivery === undefined || !delivery.isOpen || delivery.isSettledInTransaction)
       throw unknownDeliveryError();
     for (const { partition, offset } of delivery.events) {
       const place = { partition: delivery.group.topic.partition(partition), offset };
@@ -169,14 +169,14 @@ export class DeliveryResponses {
   }
 
   #answered(delivery: Delivery, outcome: DeliveryOutcome): Promise<number> {
-    this.#dispatcher.heardOf(delivery);
+    this.#dispatcher.recordResponse(delivery);
     if (outcome.ok) this.#keepPace(delivery);
     return this.#settler.settle(delivery, outcome);
   }
 
   /** Returns whether the id belongs to a watch-only member, whose events are settled when sent. */
   #isWatched(id: string): boolean {
-    const place = this.#dispatcher.open.placeOf(id);
+    const place = this.#dispatcher.open.decodeId(id);
     const members = place && groupOfDelivery(this.#parts, place)?.members.values();
     return Array.from(members ?? []).some(({ isWatching }) => isWatching);
   }
@@ -195,7 +195,7 @@ export class DeliveryResponses {
     if (found === undefined) throw unknownDeliveryError();
     const { group, place, delivery } = found;
     const { partition, attempt } = place;
-    if (outcome.ok) this.#dispatcher.heardLate(group);
+    if (outcome.ok) this.#dispatcher.recordLateResponse(group);
     // A batch can only be settled as a whole.
     const batch = delivery === undefined && findOpenDelivery(this.#dispatcher.open, group, place);
     if (batch && !group.ephemeral) throw redeliveredError();
@@ -226,7 +226,7 @@ export class DeliveryResponses {
   #recall(id: string) {
     const { catalog, groups, shard } = this.#parts;
     const { open } = this.#dispatcher;
-    const place = open.placeOf(id);
+    const place = open.decodeId(id);
     const group = place && groupOfDelivery({ catalog, groups }, place);
     if (place === undefined || group === undefined) return undefined;
     const parts: DeliveryLookupParts = {
@@ -234,7 +234,7 @@ export class DeliveryResponses {
       groups,
       open,
       views: { tip: shard.tip, durable: shard.durable },
-      unclaimed: this.#dispatcher.unclaimed.bind(this.#dispatcher),
+      unclaimed: this.#dispatcher.createUnassigned.bind(this.#dispatcher),
     };
     return { group, place, delivery: recoverDelivery(parts, group, place) };
   }

@@ -64,7 +64,7 @@ function takeMarked(
   const at = group?.partitions.get(mark.partition);
   if (group === undefined || at === undefined || !isMarkCurrent(view, at, mark)) return undefined;
   const taken = takeQueuedEvent({ tip: view, durable: view }, at, mark);
-  return taken && parts.dispatcher.unclaimed(group, taken);
+  return taken && parts.dispatcher.createUnassigned(group, taken);
 }
 
 /** Returns whether the mark refers to the attempt that the event would make next. */

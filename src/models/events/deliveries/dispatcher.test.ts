@@ -31,10 +31,10 @@ test("members of a group take turns, and no event goes to two of them", async (t
 test("a member whose socket is full receives nothing until the socket drains", async (t) => {
   const { model, publish } = await openEvents(t);
   const { inbox, member } = await subscribeInbox(model);
-  inbox.hasRoom = false;
+  inbox.hasCapacity = false;
   await publish("abc");
   assert.equal(inbox.take(), "a@1");
-  inbox.hasRoom = true;
+  inbox.hasCapacity = true;
   model.consumers.resume(member);
   await waitForIdle();
   assert.equal(inbox.take(), "b@1 c@1");
@@ -196,7 +196,7 @@ test("a handler that is busy with a revoked event is not assumed to start anothe
   await pass(500);
   assert.equal(inbox.revocations.length, 1);
   // The consumer replies to the revocation that its handler is still working on "a".
-  model.dispatcher.heardOf(inbox.deliveries[1] as Delivery);
+  model.dispatcher.recordResponse(inbox.deliveries[1] as Delivery);
   model.dispatcher.occupy(member, 1);
   await pass(5000);
   assert.equal(inbox.revocations.length, 1);

@@ -79,7 +79,7 @@ export class Dispatcher {
     this.cancelledWork = new CancelledWork(options);
     this.#pump = new DeliveryPump(options, this);
     this.#hooks = {
-      nameOf: (delivery) => this.open.nameOf(delivery),
+      nameOf: (delivery) => this.open.assignId(delivery),
       read: (delivery, event) => readSentEvent(this.#shard.tip, delivery, event),
       timedOut: (delivery) => this.#timedOut(delivery),
     };
@@ -92,11 +92,11 @@ export class Dispatcher {
 
   /** Marks the delivery as started by a handler, and starts its acknowledgement timeout. */
   start(delivery: Delivery): void {
-    if (delivery.startedAt !== undefined || !delivery.isOut) return;
+    if (delivery.startedAt !== undefined || !delivery.isOpen) return;
     delivery.startedAt = this.#clock.monotonic();
     const { member } = delivery;
     if (member !== undefined) {
-      member.inWork++;
+      member.inProgress++;
       if (member.handlers === undefined) this.#markResponsive(member);
     }
     this.extend(delivery, delivery.ackTimeoutMs);
@@ -116,7 +116,7 @@ export class Dispatcher {
     member.occupied = occupied;
     this.buffer(member);
     if (!member.group.isLimited) return;
-    member.queueUp();
+    member.updateAvailability();
     this.requestPump(member.group);
   }
 
@@ -131,7 +131,7 @@ export class Dispatcher {
   #stop(member: Member, deliveries: readonly Delivery[]): void {
     for (const delivery of deliveries) {
       delivery.startedAt = undefined;
-      member.inWork--;
+      member.inProgress--;
       this.#timeouts.cancel(delivery);
       this.#listener.stopped(delivery);
     }
@@ -143,14 +143,14 @@ export class Dispatcher {
    * Handles a late response, which shows that a stuck consumer is alive. The sender is unknown, so
    * every stuck member of the group gets another chance.
    */
-  heardLate(group: Group): void {
+  recordLateResponse(group: Group): void {
     for (const member of group.members.values()) if (member.isStuck) this.#markResponsive(member);
   }
 
   /**
    * Records that a member responded to the delivery, and infers which deliveries it has started.
    */
-  heardOf(delivery: Delivery): void {
+  recordResponse(delivery: Delivery): void {
     const { member } = delivery;
     if (member === undefined) return;
     this.#markResponsive(member);
@@ -185,7 +185,7 @@ export class Dispatcher {
     else {
       before.deliveries.delete(delivery);
       before.hold(-events.length);
-      if (delivery.startedAt !== undefined) before.inWork--;
+      if (delivery.startedAt !== undefined) before.inProgress--;
     }
     delivery.member = member;
     delivery.startedAt = undefined;
@@ -199,8 +199,8 @@ export class Dispatcher {
 
   /** Closes a delivery. The caller must have settled or requeued its events. */
   drop(delivery: Delivery): void {
-    if (!delivery.isOut) return;
-    delivery.isOut = false;
+    if (!delivery.isOpen) return;
+    delivery.isOpen = false;
     this.open.remove(delivery);
     if (delivery.heldBackEvents > 0) refundStart(delivery);
     for (const key of delivery.keys ?? []) delivery.group.limiter?.end(key);
@@ -211,7 +211,7 @@ export class Dispatcher {
     this.#inFlightEvents -= events.length;
     member.deliveries.delete(delivery);
     member.subscriber.dropped?.(delivery);
-    if (delivery.startedAt !== undefined) member.inWork--;
+    if (delivery.startedAt !== undefined) member.inProgress--;
     member.hold(-events.length);
     this.#startNext(member);
     this.requestPump(member.group);
@@ -222,7 +222,7 @@ export class Dispatcher {
    * settled is left open until the transaction is durable.
    */
   giveBack(delivery: Delivery): void {
-    if (delivery.isStored) return;
+    if (delivery.isSettledInTransaction) return;
     for (const { at, span } of delivery.spans) at.giveBack(span);
     for (const { retry } of delivery.retries.toReversed()) retry.owner.giveBack(retry);
     this.drop(delivery);
@@ -240,8 +240,8 @@ export class Dispatcher {
   }
 
   /** Requeues the deliveries that a departed member had only buffered. */
-  left(member: Member): void {
-    this.#timeouts.cancel(member.doubt);
+  memberLeft(member: Member): void {
+    this.#timeouts.cancel(member.hangSuspicion);
     for (const delivery of Array.from(member.deliveries)) {
       if (delivery.startedAt === undefined && !delivery.isSettling) this.giveBack(delivery);
     }
@@ -251,7 +251,7 @@ export class Dispatcher {
    * Revokes those buffered events of a stuck member that other members can take. The rest stay,
    * because they would only be sent to the same member again.
    */
-  relieve(member: Member): void {
+  relieveStuckMember(member: Member): void {
     const others = member.waiting.filter(({ spans, retries }) => {
       return [...spans, ...retries].every(({ at }) => member.group.isServed(at));
     });
@@ -259,7 +259,7 @@ export class Dispatcher {
   }
 
   /** Stops or restarts deliveries after the group or its topic was paused or resumed. */
-  pausedOrNot(group: Group): void {
+  applyPauseState(group: Group): void {
     if (isPaused(group)) this.#recallBuffered(group);
     else this.requestPump(group);
   }
@@ -284,7 +284,7 @@ export class Dispatcher {
   /**
    * Requeues deliveries that never reached the consumer, and blocks the member until it resumes.
    */
-  turnDown(member: Member, ids: readonly string[]): void {
+  requeueUnsent(member: Member, ids: readonly string[]): void {
     const unseen = ids.flatMap((id) => this.open.find(id) ?? []);
     member.isBlocked = true;
     const own = unseen.filter((each) => each.member === member && !each.isSettling);
@@ -292,10 +292,10 @@ export class Dispatcher {
   }
 
   /** Removes the events of one partition from the group's open deliveries, after a seek. */
-  voidPartition(group: Group, at: GroupPartition, reason: string): void {
+  revokePartition(group: Group, at: GroupPartition, reason: string): void {
     const { number } = at.partition;
     for (const delivery of Array.from(this.open)) {
-      if (delivery.group !== group || delivery.isStored) continue;
+      if (delivery.group !== group || delivery.isSettledInTransaction) continue;
       delivery.spans = delivery.spans.filter((part) => part.at !== at);
       delivery.retries = delivery.retries.filter((part) => part.at !== at);
       const kept = delivery.events.filter(({ partition }) => partition !== number);
@@ -314,7 +314,7 @@ export class Dispatcher {
 
   /** Drops a delivery and informs its member. */
   revoke(delivery: Delivery, reason: string): void {
-    if (!delivery.isOut) return;
+    if (!delivery.isOpen) return;
     this.drop(delivery);
     delivery.member?.subscriber.revoked?.(delivery, reason);
   }
@@ -322,9 +322,9 @@ export class Dispatcher {
   /** Revokes a cancelled event from its consumer. Any retry row has already been deleted. */
   cancelled(delivery: Delivery, reason: string): void {
     // The transaction that cancelled the event has also settled the delivery.
-    if (delivery.isStored) return;
+    if (delivery.isSettledInTransaction) return;
     for (const { at, span } of delivery.spans) at.giveBackCancelled(span);
-    const isRunning = delivery.isOut && delivery.startedAt !== undefined && !delivery.isSettling;
+    const isRunning = delivery.isOpen && delivery.startedAt !== undefined && !delivery.isSettling;
     if (isRunning && delivery.keys !== undefined) this.cancelledWork.add(delivery);
     this.revoke(delivery, reason);
   }
@@ -336,7 +336,7 @@ export class Dispatcher {
   rebuilt(view: ReadView): void {
     for (const delivery of Array.from(this.open)) {
       if (this.#takeAgain(delivery, view)) {
-        if (delivery.isStored) this.#returnToConsumer(delivery);
+        if (delivery.isSettledInTransaction) this.#returnToConsumer(delivery);
         continue;
       }
       this.revoke(delivery, "Database could not store what was written");
@@ -344,7 +344,7 @@ export class Dispatcher {
   }
 
   #takeAgain(delivery: Delivery, view: ReadView): boolean {
-    const { spans, retries, startedAt, isSettling, isStored } = delivery;
+    const { spans, retries, startedAt, isSettling, isSettledInTransaction: isStored } = delivery;
     const isSingle = spans.length + retries.length === 1 && (spans[0]?.span.count ?? 1) === 1;
     if (startedAt === undefined || (isSettling && !isStored) || !isSingle) return false;
     const again = spans.map(({ at, span }) => ({ at, span: at.pick(view, span.sequence) }));
@@ -359,7 +359,7 @@ export class Dispatcher {
 
   /** Returns a delivery to its consumer after the transaction that settled it was rolled back. */
   #returnToConsumer(delivery: Delivery): void {
-    delivery.stays();
+    delivery.resetSettlement();
     // Restart the timeout, because the consumer may never settle the delivery again.
     this.extend(delivery, delivery.ackTimeoutMs);
   }
@@ -374,19 +374,19 @@ export class Dispatcher {
   }
 
   /** Applies the group's limits after they were changed or loaded. */
-  limit(group: Group): void {
+  applyLimits(group: Group): void {
     const parked = Array.from(group.partitions.values()).flatMap((at) => [...at.parked.keys]);
     const isNeeded = group.isLimited || parked.length > 0;
     if (group.limiter?.limits.perKey?.tag !== group.limits.perKey?.tag) group.order?.invalidate();
     group.limiter = isNeeded ? (group.limiter ?? this.#newLimiter(group)) : undefined;
     group.limiter?.change(group.limits);
-    group.limiter?.forgetWork();
+    group.limiter?.resetRunningCounts();
     group.order = this.#orderOf(group);
     group.order?.wakeAll();
     if (group.order === undefined) for (const key of parked) group.limiter?.ready.add(key);
     for (const delivery of this.open) if (delivery.group === group) this.count(delivery);
     this.cancelledWork.countAgain(group);
-    for (const member of group.members.values()) member.queueUp();
+    for (const member of group.members.values()) member.updateAvailability();
     this.requestPump(group);
   }
 
@@ -417,9 +417,9 @@ export class Dispatcher {
   }
 
   /** Creates a delivery without a member. Events can be settled only through a delivery. */
-  unclaimed(group: Group, content: DeliveryContent): Delivery {
+  createUnassigned(group: Group, content: DeliveryContent): Delivery {
     const delivery = new Delivery({ group, member: undefined }, content, this.#hooks);
-    delivery.sent();
+    delivery.releaseBytes();
     return delivery;
   }
 
@@ -449,13 +449,13 @@ export class Dispatcher {
     this.#listener.delivered(events.length);
     if (member.handlers !== undefined) {
       // Start a retry's timeout immediately, because this event may be why the member hangs.
-      if (member.doubt.isOpen && delivery.attempt > 1) this.start(delivery);
+      if (member.hangSuspicion.isActive && delivery.attempt > 1) this.start(delivery);
       else member.buffered.push(delivery);
       this.#startNext(member);
     }
     if (!member.subscriber.deliver(delivery)) member.isBlocked = true;
     // An in-process consumer needs the event's bytes later, when a handler takes it, so keep them.
-    if (member.handlers !== undefined) delivery.sent();
+    if (member.handlers !== undefined) delivery.releaseBytes();
     if (member.isWatching) this.#listener.done(delivery);
     else if (member.credits <= 0) this.#makeWatchOnly(member);
   }
@@ -468,11 +468,11 @@ export class Dispatcher {
   }
 
   #markResponsive(member: Member): void {
-    member.heardAt = this.#clock.monotonic();
+    member.respondedAt = this.#clock.monotonic();
     if (!member.isStuck) return;
     member.isStuck = false;
-    this.#timeouts.cancel(member.doubt);
-    member.doubt.end();
+    this.#timeouts.cancel(member.hangSuspicion);
+    member.hangSuspicion.end();
     this.#startNext(member);
     this.requestPump(member.group);
   }
@@ -483,8 +483,8 @@ export class Dispatcher {
     // The buffer of a member that left goes back to the queue.
     if (group.members.get(member.id) !== member) return;
     // Assume that the handlers of a stuck member start nothing, since it would have responded.
-    if (member.isStuck && (member.isReturning || member.doubt.isOpen)) return;
-    while (buffered.size > 0 && member.inWork + member.occupied < handlers) {
+    if (member.isStuck && (member.isReturning || member.hangSuspicion.isActive)) return;
+    while (buffered.size > 0 && member.inProgress + member.occupied < handlers) {
       this.start(buffered.shift() as Delivery);
     }
   }
@@ -502,10 +502,10 @@ export class Dispatcher {
     }
     if (member !== undefined) this.#makeWatchOnly(member);
     if (member?.isWatching === true) return;
-    if (member !== undefined && member.heardAt <= (delivery.startedAt ?? 0)) {
+    if (member !== undefined && member.respondedAt <= (delivery.startedAt ?? 0)) {
       member.isStuck = true;
       member.pace.failed();
-      this.relieve(member);
+      this.relieveStuckMember(member);
       this.#suspectHang(member);
     }
     this.#listener.timedOut(delivery);
@@ -517,8 +517,8 @@ export class Dispatcher {
    * out too. The period doubles each time that the member stays silent.
    */
   #suspectHang(member: Member): void {
-    const { doubt, group } = member;
-    if (doubt.isOpen) return;
+    const { hangSuspicion: doubt, group } = member;
+    if (doubt.isActive) return;
     const ms = doubt.begin(group.topic.settings.ackTimeoutMs, () => this.#startNext(member));
     this.#timeouts.setAfter(doubt, ms);
   }

@@ -79,7 +79,7 @@ export class Leases {
       const lease = readLease(value);
       if (lease.kind === "cancelled") {
         const content = { attempt: 1, events: [], spans: [], retries: [], keys: [lease.key] };
-        const delivery = this.#dispatcher.unclaimed(group, content);
+        const delivery = this.#dispatcher.createUnassigned(group, content);
         delivery.knownId = lease.id;
         delivery.leaseKey = key;
         // A reconnecting consumer does not claim a cancelled delivery, but it keeps extending the
@@ -92,7 +92,7 @@ export class Leases {
       const taken = at && takeQueuedEvent({ tip: view, durable: view }, at, { sequence, offset });
       if (taken === undefined) stale.push(key);
       else {
-        const delivery = this.#dispatcher.unclaimed(group, taken);
+        const delivery = this.#dispatcher.createUnassigned(group, taken);
         delivery.leaseKey = key;
         delivery.isUnconfirmed = lease.kind === "sent";
         this.#dispatcher.lease(delivery);
@@ -112,7 +112,7 @@ export class Leases {
   }
 
   #write(deliveries: readonly Delivery[]): void {
-    const inWork = deliveries.filter(({ isOut, isSettling, startedAt }) => {
+    const inWork = deliveries.filter(({ isOpen: isOut, isSettling, startedAt }) => {
       return isOut && !isSettling && startedAt !== undefined;
     });
     if (inWork.length === 0) return;

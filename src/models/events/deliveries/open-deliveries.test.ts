@@ -18,11 +18,11 @@ test("each delivery has a different id, which identifies its event and finds the
   const second = single.inbox.idOf(1);
   const both = batch.inbox.idOf(0);
   assert.equal(new Set([first, second, both]).size, 3);
-  assert.deepEqual([open.placeOf(first)?.offset, open.placeOf(second)?.offset], [0, 1]);
-  assert.equal(open.placeOf(both), undefined);
+  assert.deepEqual([open.decodeId(first)?.offset, open.decodeId(second)?.offset], [0, 1]);
+  assert.equal(open.decodeId(both), undefined);
   assert.equal(open.find(both), batch.inbox.deliveries[0]);
   await model.responses.settle(first, { ok: true });
   assert.equal(open.find(first), undefined);
-  assert.equal(open.placeOf(first)?.offset, 0);
+  assert.equal(open.decodeId(first)?.offset, 0);
   assert.deepEqual(Array.from(open).length, 2);
 });

@@ -45,7 +45,7 @@ export class OpenDeliveries {
   }
 
   /** Verifies and decodes a delivery id, whether or not its delivery is still open. */
-  placeOf(id: string): DeliveryIdFields | undefined {
+  decodeId(id: string): DeliveryIdFields | undefined {
     return decodeDeliveryId(this.key, id);
   }
 
@@ -56,9 +56,9 @@ export class OpenDeliveries {
     this.#byId.set(id, delivery);
   }
 
-  nameOf(delivery: Delivery): string {
+  assignId(delivery: Delivery): string {
     const id = this.#newId(delivery);
-    if (delivery.isOut) this.#byId.set(id, delivery);
+    if (delivery.isOpen) this.#byId.set(id, delivery);
     return id;
   }
 

@@ -15,10 +15,10 @@ test("urgent events may double an adaptive window, but never exceed requested cr
     const subscription = await db.events.subscribeEncoded({ ...paced, ...options }, subscriber);
     subscription.allow(6);
     await db.publishRange(0, 20);
-    await db.quiet();
+    await db.waitForIdle();
     const ids = Array.from({ length: 20 }, (_, k) => `urgent${k}`);
     await db.events.publishBatch(ids.map((id) => db.event(id, db.now, { priority: 9 })));
-    await db.quiet();
+    await db.waitForIdle();
     assert.equal(received, 6 + urgent, JSON.stringify(options));
   }
 });

@@ -100,7 +100,7 @@ export class DeliveryPump {
     let hasMore = false;
     // A member that gets a delivery goes to the end of `available`, so this loop comes to it again.
     for (const member of group.available) {
-      const groupRoom = group.limiter?.room() ?? Number.POSITIVE_INFINITY;
+      const groupRoom = group.limiter?.capacity() ?? Number.POSITIVE_INFINITY;
       if (groupRoom <= 0) return;
       const room = Math.min(member.credits, groupRoom);
       // A stuck member gets events only from partitions that no other member serves.
@@ -179,8 +179,8 @@ export class DeliveryPump {
       member.group.limiter,
     );
     // Among partitions of the same priority, rotate which partition is read first.
-    const { turns } = member;
-    for (let first = 0, next = 0; first < partitions.length && draft.hasRoom; first = next) {
+    const { rotation: turns } = member;
+    for (let first = 0, next = 0; first < partitions.length && draft.hasCapacity; first = next) {
       const { priority } = (partitions[first] as GroupPartition).partition;
       while (partitions[next]?.partition.priority === priority) next++;
       const turn = (turns.get(priority) ?? 0) % (next - first);
@@ -198,7 +198,7 @@ export class DeliveryPump {
       this.#readRetries(place, now);
       draft.addRetry(place);
       draft.addParked(place);
-      if (!draft.hasRoom) return;
+      if (!draft.hasCapacity) return;
       place.fill(this.#shard.durable);
     }
     draft.addSpans(places);

@@ -18,7 +18,7 @@ export function reclaimDeliveries(
 ): void {
   for (const id of heldIds) {
     const known = dispatcher.open.find(id);
-    const delivery = known?.isOut === true ? known : recall(id);
+    const delivery = known?.isOpen === true ? known : recall(id);
     const holder = delivery?.member;
     const isFree = holder === undefined || holder.id === member.id;
     if (delivery !== undefined && isFree && delivery.group === member.group) {

@@ -29,10 +29,16 @@ export function settleCommittedDelivery(
 ): void {
   const { catalog, groups, dispatcher, responses, results } = model;
   const { open } = dispatcher;
-  const place = open.placeOf(deliveryId);
+  const place = open.decodeId(deliveryId);
   const group = place && groupOfDelivery(model, place);
   if (place === undefined || group === undefined) return;
-  const parts = { catalog, groups, open, views, unclaimed: dispatcher.unclaimed.bind(dispatcher) };
+  const parts = {
+    catalog,
+    groups,
+    open,
+    views,
+    unclaimed: dispatcher.createUnassigned.bind(dispatcher),
+  };
   const own = open.find(deliveryId);
   const holder = own === undefined ? findOpenDelivery(open, group, place) : undefined;
   if (holder !== undefined && holder.events.length > 1) {

@@ -136,7 +136,7 @@ export class DeliverySettler {
    * settled.
    */
   settle(delivery: Delivery, outcome: DeliveryOutcome): Promise<number> {
-    if (!delivery.isOut || delivery.isSettling) return Promise.reject(notOpenError());
+    if (!delivery.isOpen || delivery.isSettling) return Promise.reject(notOpenError());
     const invalid = outcomeError(delivery, outcome);
     // A delivery with no member and no start was taken out of the queue for a late response.
     const isRecalled = delivery.member === undefined && delivery.startedAt === undefined;
@@ -163,12 +163,12 @@ export class DeliverySettler {
    * Throws NOT_FOUND if the delivery is closed or is already being settled.
    */
   settleIn(tx: Transaction, delivery: Delivery, outcome: DeliveryOutcome): void {
-    if (!delivery.isOut || delivery.isSettling) throw notOpenError();
+    if (!delivery.isOpen || delivery.isSettling) throw notOpenError();
     const invalid = outcomeError(delivery, outcome);
     if (invalid !== undefined) throw invalid;
-    delivery.isSettling = delivery.isStored = true;
+    delivery.isSettling = delivery.isSettledInTransaction = true;
     delivery.isAcknowledged = outcome.ok;
-    tx.onUndone(() => delivery.stays());
+    tx.onUndone(() => delivery.resetSettlement());
     const touched = new Set<GroupPartition>();
     this.#store(tx, [{ delivery, outcome }], touched);
     tx.onApplied(() => {
@@ -215,7 +215,7 @@ export class DeliverySettler {
       return;
     }
     for (const at of touched) at.advance();
-    for (const { traced } of batch) this.#shard.showWait(traced);
+    for (const { traced } of batch) this.#shard.traceWait(traced);
     for (const { delivery } of batch) this.#dispatcher.drop(delivery);
     this.#onSettled();
     this.#shard.tipDurable().then(
@@ -229,7 +229,7 @@ export class DeliverySettler {
   }
 
   #notStored(delivery: Delivery): void {
-    delivery.stays();
+    delivery.resetSettlement();
     if (delivery.member === undefined) this.#dispatcher.giveBack(delivery);
     // Restart the timeout. It may have expired in the meantime, and nothing else ends the delivery.
     else if (delivery.startedAt !== undefined) {
@@ -314,7 +314,7 @@ export class DeliverySettler {
     failed: { at: GroupPartition; span: GroupSpan; delivery: Delivery; outcome: FailureOutcome },
   ): void {
     const { at, span, delivery, outcome } = failed;
-    const { isStored } = delivery;
+    const { isSettledInTransaction: isStored } = delivery;
     for (let offset = span.offset; offset < span.offset + span.count; offset++) {
       // Read through the transaction, because it may already have cancelled the event.
       const own = isStored ? findBlock(tx, at.partition, offset) : undefined;
@@ -373,8 +373,8 @@ export class DeliverySettler {
 
 /** Returns whether the delivery is still open, and rejects the pending request if it is not. */
 function checkStillOpen({ delivery, reject }: Pending): boolean {
-  if (!delivery.isOut) reject(notOpenError());
-  return delivery.isOut;
+  if (!delivery.isOpen) reject(notOpenError());
+  return delivery.isOpen;
 }
 
 /**

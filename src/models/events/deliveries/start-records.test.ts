@@ -52,7 +52,7 @@ async function heldBack(t: TestContext, limits: GroupLimits = { rate: twoPerDay 
   const inbox = await db.subscribe();
   await db.events.pauseGroup("g", "t", false);
   db.log.hold();
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(inbox.ids, []);
   return { db, inbox };
 }
@@ -61,7 +61,7 @@ test("a start that could not be stored is not sent, and does not use up the rate
   const { db, inbox } = await heldBack(t);
   db.failAppend();
   db.log.release();
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(inbox.ids, []);
   await db.advance(2000);
   assert.deepEqual(
@@ -111,7 +111,7 @@ for (const limits of [{ rate: twoPerDay }, { perKey: { tag: "k", rate: twoPerDay
   test(`a start that waits for the log during close() is sent or refunded: ${name}`, async (t) => {
     const { db, inbox } = await heldBack(t, limits);
     const restarted = db.restart();
-    await db.quiet();
+    await db.waitForIdle();
     db.log.release();
     await restarted;
     assert.deepEqual([...inbox.attempts, ...(await db.subscribe()).attempts], [1, 1]);
@@ -122,7 +122,7 @@ test("a take that does not wait gets the events that a rate allows", async (t) =
   const db = await limited(t, { rate: { events: 2, perMs: day } });
   db.log.hold();
   const { taken } = db.events.takeEncoded({ topic: "t", group: "g", count: 5, waitMs: 0 });
-  await db.quiet();
+  await db.waitForIdle();
   db.log.release();
   assert.equal((await taken).length, 2);
 });
@@ -136,7 +136,7 @@ for (const limits of [onePerKey, { concurrency: 1 }]) {
     await db.advance(1000);
     assert.deepEqual(other.ids, []);
     await db.events.settleEncoded(deliveryId, { ok: true });
-    await db.quiet();
+    await db.waitForIdle();
     assert.deepEqual(other.ids, ["b"]);
   });
 
@@ -144,13 +144,13 @@ for (const limits of [onePerKey, { concurrency: 1 }]) {
     const db = await limited(t, limits);
     const { deliveryId } = must((await db.subscribe(returning)).received[0]);
     await db.events.cancel({ topic: "t", ids: ["a"] });
-    await db.quiet();
+    await db.waitForIdle();
     await db.kill();
     const other = await db.subscribe();
     await db.advance(20_000);
     assert.deepEqual(other.ids, []);
     await assert.rejects(db.events.settleEncoded(deliveryId, { ok: true }), { code: "NOT_FOUND" });
-    await db.quiet();
+    await db.waitForIdle();
     assert.deepEqual(other.ids, ["b"]);
     await db.kill();
     assert.deepEqual((await db.subscribe()).ids, ["b"]);

@@ -64,7 +64,7 @@ export async function storeDeliveryStarts(
   }
   const held = group.heldBack.splice(0);
   for (const delivery of isStored ? held : held.toReversed()) {
-    const { member, isOut, isSettling } = delivery;
+    const { member, isOpen: isOut, isSettling } = delivery;
     if (member === undefined || !isOut) continue;
     if (isSettling) {
       // A late response to an earlier attempt is settling the delivery. Start the timeout in case

@@ -12,7 +12,7 @@ export class HangSuspicion implements Sleeper {
   #times = 0;
   #onOver: (() => void) | undefined;
 
-  get isOpen(): boolean {
+  get isActive(): boolean {
     return this.#onOver !== undefined;
   }
 

@@ -56,7 +56,7 @@ export class DeliveryDraft implements DeliverySelection {
     this.keys = limiter === undefined ? undefined : [];
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.events.length < this.#countMax && !this.#isFull;
   }
 
@@ -101,7 +101,7 @@ export class DeliveryDraft implements DeliverySelection {
 
   /** Takes queued events in due-time order. On a tie, the partition that is listed first wins. */
   addSpans(places: readonly GroupPartition[]): void {
-    while (this.hasRoom && this.#canPark) {
+    while (this.hasCapacity && this.#canPark) {
       const at = earliestOf(places);
       if (at === undefined) return;
       const wanted = this.#countMax - this.events.length;

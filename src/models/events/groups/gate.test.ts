@@ -7,9 +7,9 @@ test("end() frees a slot of a LimitGate, and only refund() frees a start", () =>
   gate.begin(0);
   assert.equal(gate.opensAt(0), Number.POSITIVE_INFINITY);
   gate.end();
-  assert.deepEqual([gate.room(0), gate.opensAt(0)], [0, 60_600]);
+  assert.deepEqual([gate.capacity(0), gate.opensAt(0)], [0, 60_600]);
   gate.refund();
-  assert.deepEqual([gate.room(0), gate.isIdle(0)], [1, true]);
+  assert.deepEqual([gate.capacity(0), gate.isIdle(0)], [1, true]);
 });
 
 test("isStoredRate() is true for periods of more than a second", () => {

@@ -20,7 +20,7 @@ export function isStoredRate(rate: RateLimit | undefined): boolean {
 }
 
 export class LimitGate implements Sleeper {
-  inWork = 0;
+  inProgress = 0;
   #window: RateWindow | undefined;
   #concurrency: number;
   readonly #onOpen: () => void;
@@ -42,14 +42,14 @@ export class LimitGate implements Sleeper {
   }
 
   /** Returns the number of events that may start at the monotonic time `now`. */
-  room(now: number): number {
-    const free = this.#concurrency - this.inWork;
-    return this.#window === undefined ? free : Math.min(free, this.#window.room(now));
+  capacity(now: number): number {
+    const free = this.#concurrency - this.inProgress;
+    return this.#window === undefined ? free : Math.min(free, this.#window.capacity(now));
   }
 
   /** Returns when the next event may start, or Infinity if a running event must finish first. */
   opensAt(now: number): number {
-    if (this.inWork >= this.#concurrency) return Number.POSITIVE_INFINITY;
+    if (this.inProgress >= this.#concurrency) return Number.POSITIVE_INFINITY;
     return this.rateOpensAt(now);
   }
 
@@ -59,7 +59,7 @@ export class LimitGate implements Sleeper {
   }
 
   begin(now: number): void {
-    this.inWork++;
+    this.inProgress++;
     this.#window?.begin(now);
     this.#isChanged = true;
   }
@@ -71,13 +71,13 @@ export class LimitGate implements Sleeper {
   }
 
   end(): void {
-    this.inWork--;
+    this.inProgress--;
     this.#onOpen();
   }
 
   /** Returns whether the gate can be discarded: it has no running events and no recent starts. */
   isIdle(now: number): boolean {
-    return this.inWork === 0 && (this.#window === undefined || this.#window.isEmpty(now));
+    return this.inProgress === 0 && (this.#window === undefined || this.#window.isEmpty(now));
   }
 
   wake(): void {

@@ -73,7 +73,7 @@ test("GroupPartition: a stored position restores exactly the unsettled events", 
         group.check();
       }
       assert.deepEqual(group.drainFresh(), group.unsettled());
-      assert.deepEqual(group.drain(), group.notOut());
+      assert.deepEqual(group.drain(), group.queuedOffsets());
     }),
     { numRuns: rounds(60, 1500) },
   );

@@ -133,7 +133,7 @@ export class Member {
    */
   readonly buffered = new Fifo<Delivery>();
   /** The number of deliveries that the member's handlers are running. */
-  inWork = 0;
+  inProgress = 0;
   /** The number of handlers that are still busy with revoked events, as reported by the member. */
   occupied = 0;
   /**
@@ -146,9 +146,9 @@ export class Member {
    * Whether the member let a delivery time out and has been silent since. Others are served first.
    */
   isStuck = false;
-  readonly doubt = new HangSuspicion();
+  readonly hangSuspicion = new HangSuspicion();
   /** The monotonic time of the member's last response to a delivery. */
-  heardAt = Number.NEGATIVE_INFINITY;
+  respondedAt = Number.NEGATIVE_INFINITY;
   /** The shard time of the member's last acknowledgement. */
   acknowledgedAt: number | undefined;
   /** The start time and the priority of the delivery that the member acknowledged last. */
@@ -168,7 +168,7 @@ export class Member {
   /**
    * For each priority, the round-robin index of the partition to read first for the next delivery.
    */
-  readonly turns: Map<number, number>;
+  readonly rotation: Map<number, number>;
   /** One past the highest offset delivered to the member. */
   offset = 0;
   #partitions: readonly GroupPartition[] = [];
@@ -191,7 +191,7 @@ export class Member {
     this.isReturning = options.isReturning;
     this.takesByPriority = options.takesByPriority === true;
     this.isBrief = options.isBrief === true;
-    this.turns = this.isBrief ? options.group.briefTurns : new Map();
+    this.rotation = this.isBrief ? options.group.pollRotation : new Map();
     this.#limit = options.credits;
     this.#wanted = options.handlers === undefined ? 0 : Number.POSITIVE_INFINITY;
     const { ackTimeoutMs } = options.group.topic.settings;
@@ -271,12 +271,12 @@ export class Member {
 
   refill(deliveries: readonly Delivery[]): void {
     this.buffered.clear();
-    for (const delivery of deliveries) if (delivery.isOut) this.buffered.push(delivery);
+    for (const delivery of deliveries) if (delivery.isOpen) this.buffered.push(delivery);
   }
 
   /** Whether the member could start another event immediately. */
   get isIdle(): boolean {
-    const { handlers, inWork, occupied, buffered } = this;
+    const { handlers, inProgress: inWork, occupied, buffered } = this;
     if (this.credits <= 0 || this.isStuck || this.#isBlocked) return false;
     return handlers === undefined || (inWork + occupied < handlers && buffered.size === 0);
   }
@@ -284,7 +284,7 @@ export class Member {
   /** Sets the number of events that the member requests, replacing any earlier request. */
   want(events: number): void {
     this.#wanted = events - this.heldBackEvents;
-    this.queueUp();
+    this.updateAvailability();
   }
 
   /** Stops counting a delivery as held back. If it is not sent, its events are requested again. */
@@ -294,7 +294,7 @@ export class Member {
     this.heldBackEvents -= events;
     if (isSent) return;
     this.#wanted += events;
-    this.queueUp();
+    this.updateAvailability();
   }
 
   get isBlocked(): boolean {
@@ -304,21 +304,21 @@ export class Member {
   /** Sets whether the member's socket is full, which suspends its deliveries. */
   set isBlocked(isBlocked: boolean) {
     this.#isBlocked = isBlocked;
-    this.queueUp();
+    this.updateAvailability();
   }
 
   /** Adds to the number of events that the member holds. `events` may be negative. */
   hold(events: number): void {
     this.#heldEvents += events;
     if (events > 0) this.#wanted -= events;
-    this.queueUp();
+    this.updateAvailability();
   }
 
   /**
    * Moves the member to the end of the group's `available` set, or removes it from the set if it
    * cannot receive events.
    */
-  queueUp(): void {
+  updateAvailability(): void {
     const { available } = this.group;
     available.delete(this);
     // A member that has left still releases its events, but must not become available again.
@@ -328,7 +328,7 @@ export class Member {
 
   join(): void {
     this.group.members.set(this.id, this);
-    this.queueUp();
+    this.updateAvailability();
   }
 
   leave(): void {
@@ -358,7 +358,7 @@ export class Group {
    * The round-robin state that all polling members share. Otherwise every poll would begin with the
    * same partition.
    */
-  readonly briefTurns = new Map<number, number>();
+  readonly pollRotation = new Map<number, number>();
   lastRebalanceAt: number;
   /** The number of stored dead letters. */
   deadLetters = 0;
@@ -387,7 +387,7 @@ export class Group {
   /** Whether storing the starts has failed, which suspends deliveries until the next try. */
   isWriteFailing = false;
   /** The timer for the next check of this group by `Balancer`. */
-  look: Timer | undefined;
+  balanceTimer: Timer | undefined;
 
   constructor(name: string, topic: Topic, row: GroupRow) {
     this.name = name;
@@ -466,7 +466,7 @@ export class Delivery implements Sleeper {
   /** The keys under which the group's limiter counts the events. */
   keys: readonly (string | undefined)[] | undefined;
   /** Whether the delivery is open: neither settled nor returned to the queue. */
-  isOut = true;
+  isOpen = true;
   /**
    * The number of events while the delivery is held back (see start-records.ts), and 0 otherwise.
    */
@@ -480,7 +480,7 @@ export class Delivery implements Sleeper {
   /** Whether the outcome that is being stored is an acknowledgement. */
   isAcknowledged = false;
   /** Whether a transaction has settled the delivery, which stays open until that is durable. */
-  isStored = false;
+  isSettledInTransaction = false;
   /** The monotonic time at which the delivery was assigned to its member. */
   sentAt = 0;
   /**
@@ -546,14 +546,14 @@ export class Delivery implements Sleeper {
   }
 
   /** Releases the bytes of the events after they were sent. They are read again if needed. */
-  sent(): void {
+  releaseBytes(): void {
     const read = (event: EventSource): Uint8Array => this.#hooks.read(this, event);
     this.events = this.events.map((event) => new SentEvent(event, read));
   }
 
   /** Marks the delivery as unsettled again, because its outcome could not be stored. */
-  stays(): void {
-    this.isSettling = this.isAcknowledged = this.isStored = false;
+  resetSettlement(): void {
+    this.isSettling = this.isAcknowledged = this.isSettledInTransaction = false;
   }
 
   /** Called by the alarm when the acknowledgement timeout expires. */

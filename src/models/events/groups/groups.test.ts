@@ -104,7 +104,7 @@ test("checkSeekOffset() requires an offset that one of the partitions has reache
   assert.throws(() => checkSeekOffset({ offset: 9 }, topic.partitions), hasCode("OUT_OF_RANGE"));
 });
 
-test("bringBack() clamps a position beyond the end, and leaves other positions unchanged", () => {
+test("clampPositions() clamps a position beyond the end, and leaves other positions unchanged", () => {
   const start = { sequence: 0, offset: 0, offsetMin: 0, dueMin: 0, gaps: [] };
   const cases: readonly (readonly [StoredGroupPosition, StoredGroupPosition])[] = [
     [
@@ -130,7 +130,7 @@ test("bringBack() clamps a position beyond the end, and leaves other positions u
     assert.ok(at);
     store.run((tx) => tx.put(at.key, encodePosition(stored)));
     groups.load(store, topic);
-    store.run((tx) => groups.bringBack(tx, topic));
+    store.run((tx) => groups.clampPositions(tx, topic));
     assert.deepEqual(decodePosition(store.get(at.key) as Uint8Array), expected);
     assert.equal(at.isAhead, false);
     // Events published from now on are delivered, whatever their due time.

@@ -200,7 +200,7 @@ export class Groups {
    * Clamps positions that lie beyond the end of their partition, which earlier versions allowed, so
    * that no future event is skipped.
    */
-  bringBack(tx: Transaction, topic: Topic): void {
+  clampPositions(tx: Transaction, topic: Topic): void {
     for (const group of this.of(topic).values()) {
       for (const at of group.partitions.values()) {
         if (at.isAhead) this.#store(tx, at, clampPosition(at.partition.nextOffset, at.position()));
@@ -218,7 +218,7 @@ export class Groups {
     this.#put(tx, group);
   }
 
-  /** Stores new limits for the group. Dispatcher.limit() applies them. */
+  /** Stores new limits for the group. Dispatcher.applyLimits() applies them. */
   setLimits(tx: Transaction, group: Group, limits: GroupLimits): void {
     if (group.topic.isDivided && Object.keys(limits).length > 0)
       throw topicMovedError(group.topic.name);

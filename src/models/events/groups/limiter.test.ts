@@ -49,11 +49,11 @@ test("an exhausted rate wakes the group when it has capacity again", () => {
   const { limiter, state } = limiterOf({ rate: { events: 2, perMs: 100 } });
   limiter.begin(undefined);
   limiter.begin(undefined);
-  assert.equal(limiter.room(), 0);
+  assert.equal(limiter.capacity(), 0);
   const [[gate, at] = []] = state.alarms;
   assert.ok(at !== undefined && at >= 100 && at <= 101);
   state.now = at;
   gate?.wake(at);
   assert.ok(state.opened > 0);
-  assert.equal(limiter.room(), 2);
+  assert.equal(limiter.capacity(), 2);
 });

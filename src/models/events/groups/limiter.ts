@@ -90,7 +90,7 @@ export class GroupLimiter {
   }
 
   /** Returns how many events the group may start now. If none may, onOpen() is called later. */
-  room(): number {
+  capacity(): number {
     if (this.#hooks.time().now >= this.#closedUntil) return this.#capacityOf(this.#whole);
     this.#hooks.wakeAt(this.#whole, this.#closedUntil);
     return 0;
@@ -131,13 +131,13 @@ export class GroupLimiter {
     if (key === undefined) return;
     this.#gate(key).refund();
     this.#changed(key);
-    this.lookAgain(key);
+    this.recheckKey(key);
   }
 
   /** Resets the counts of running events, so that adopt() can count them again. */
-  forgetWork(): void {
-    this.#whole.inWork = 0;
-    for (const gate of this.#gates.values()) gate.inWork = 0;
+  resetRunningCounts(): void {
+    this.#whole.inProgress = 0;
+    for (const gate of this.#gates.values()) gate.inProgress = 0;
   }
 
   /**
@@ -150,8 +150,8 @@ export class GroupLimiter {
   }
 
   adoptKey(key: string | undefined): void {
-    this.#whole.inWork++;
-    if (key !== undefined) this.#gate(key).inWork++;
+    this.#whole.inProgress++;
+    if (key !== undefined) this.#gate(key).inProgress++;
   }
 
   end(key: string | undefined): void {
@@ -160,7 +160,7 @@ export class GroupLimiter {
   }
 
   /** Updates whether the key is ready, after its parked events or its capacity changed. */
-  lookAgain(key: string): void {
+  recheckKey(key: string): void {
     if (this.#limits.perKey?.ordered === true) {
       this.#hooks.onKeyOpen?.(key);
       return;
@@ -214,7 +214,7 @@ export class GroupLimiter {
 
   #capacityOf(gate: LimitGate): number {
     const { now } = this.#hooks.time();
-    const room = gate.room(now);
+    const room = gate.capacity(now);
     const opensAt = room > 0 ? Number.POSITIVE_INFINITY : gate.opensAt(now);
     if (opensAt < Number.POSITIVE_INFINITY) this.#hooks.wakeAt(gate, opensAt);
     return room;
@@ -224,7 +224,7 @@ export class GroupLimiter {
     let gate = this.#gates.get(key);
     if (gate !== undefined) return gate;
     if (this.#gates.size >= this.#gatesMax) this.#sweep();
-    gate = new LimitGate(limitsPerKey(this.#limits), () => this.lookAgain(key));
+    gate = new LimitGate(limitsPerKey(this.#limits), () => this.recheckKey(key));
     this.#gates.set(key, gate);
     return gate;
   }

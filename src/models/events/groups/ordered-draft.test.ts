@@ -42,7 +42,7 @@ test("the next event waits until the acknowledgement is durable", async (t) => {
   const inbox = await db.subscribe();
   db.log.hold();
   inbox.ackAll().catch(() => {});
-  await db.quiet();
+  await db.waitForIdle();
   assert.deepEqual(inbox.ids, []);
   await db.kill();
   assert.equal(await drainInbox(db, await db.subscribe()), ids.join(" "));

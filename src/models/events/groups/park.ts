@@ -64,6 +64,6 @@ function parkOne(
   tx.put(row, encodeFailedEvent(waiting));
   tx.onApplied(() => {
     at.parked.added(row);
-    group.limiter?.lookAgain(key);
+    group.limiter?.recheckKey(key);
   });
 }

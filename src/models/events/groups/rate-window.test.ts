@@ -16,7 +16,7 @@ test("no more than `events` begin within any `perMs`, and not much fewer", () =>
       let now = 0;
       for (const wait of waits) {
         now += wait;
-        const room = window.room(now);
+        const room = window.capacity(now);
         const within = begun.filter((time) => time > now - limit.perMs).length;
         assert.ok(room <= limit.events - within, "Too many begin");
         const reallyWithin = begun.filter((time) => time > now - limit.perMs * 1.01 - 2).length;
@@ -26,7 +26,7 @@ test("no more than `events` begin within any `perMs`, and not much fewer", () =>
           begun.push(now);
         } else {
           now = window.opensAt(now);
-          assert.ok(window.room(now) > 0, "It opens when it says");
+          assert.ok(window.capacity(now) > 0, "It opens when it says");
         }
       }
     }),
@@ -44,10 +44,10 @@ test("restore() counts the starts from before a restart, for at most one period"
     window.restore(bytes, { now: 7, wall });
     return window;
   };
-  assert.equal(restored(1_030_000).room(7), 0);
-  assert.equal(restored(1_061_000).room(7), 5);
+  assert.equal(restored(1_030_000).capacity(7), 0);
+  assert.equal(restored(1_061_000).capacity(7), 5);
   // The clock was set back by a year meanwhile.
   const behind = restored(5);
-  assert.equal(behind.room(7), 0);
-  assert.equal(behind.room(60_008), 5);
+  assert.equal(behind.capacity(7), 0);
+  assert.equal(behind.capacity(60_008), 5);
 });

@@ -41,7 +41,7 @@ export class RateWindow {
 
   /** Changes the limit. Starts within the old window also count in the new window. */
   change(limit: RateLimit, now: number): void {
-    this.room(now);
+    this.capacity(now);
     this.#limit = limit;
     // Cap the last entry, whose end may lie further ahead than the whole new period.
     const last = this.#entries.at(-1);
@@ -53,7 +53,7 @@ export class RateWindow {
   }
 
   /** Drops expired entries, and returns how many events may start at `now`. */
-  room(now: number): number {
+  capacity(now: number): number {
     const { events, perMs } = this.limit;
     let gone = 0;
     for (const { end, count } of this.#entries) {
@@ -67,12 +67,12 @@ export class RateWindow {
 
   /** Returns whether no event started within the last period. */
   isEmpty(now: number): boolean {
-    return this.room(now) === this.limit.events;
+    return this.capacity(now) === this.limit.events;
   }
 
   /** Returns the earliest time at which another event may start. */
   opensAt(now: number): number {
-    let room = this.room(now);
+    let room = this.capacity(now);
     if (room > 0) return now;
     // After the limit was lowered, several entries may have to expire first.
     for (const { end, count } of this.#entries) {

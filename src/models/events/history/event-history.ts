@@ -47,7 +47,7 @@ export class EventHistory implements HistoryRecorder {
     }
     if (!isWatched) return;
     const time = tx.now;
-    tx.onDurable(() => this.watchers.tell(topic, { time, id, ...brief }));
+    tx.onDurable(() => this.watchers.notify(topic, { time, id, ...brief }));
   }
 
   /** Records, in memory only, that a span of events was acknowledged at its first attempt. */
@@ -68,7 +68,7 @@ export class EventHistory implements HistoryRecorder {
     tx.onApplied(() => this.recentAcks.add(acknowledged));
     if (!this.watchers.has(group.topic)) return;
     const note = { time, ...this.attemptOf(delivery, "acknowledged") };
-    tx.onDurable(() => this.watchers.tellSpan(partition, { offset, count }, note));
+    tx.onDurable(() => this.watchers.notifySpan(partition, { offset, count }, note));
   }
 
   /** Returns the history note for a delivery that is ending. */

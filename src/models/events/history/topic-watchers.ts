@@ -72,13 +72,13 @@ export class TopicWatchers {
     }
   }
 
-  tell(topic: PartitionOwner, notice: WatchNotice): void {
+  notify(topic: PartitionOwner, notice: WatchNotice): void {
     const watched = this.#topics.get(topic);
     if (watched !== undefined && this.#take(watched, 1) === 1) send(watched, notice);
   }
 
   /** Sends the same notice for each event of the span, as far as the rate limit allows. */
-  tellSpan(partition: Partition, span: { offset: number; count: number }, what: Happening): void {
+  notifySpan(partition: Partition, span: { offset: number; count: number }, what: Happening): void {
     const watched = this.#topics.get(partition.topic);
     if (watched === undefined) return;
     const skipped = watched.skipped;

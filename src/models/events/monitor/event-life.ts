@@ -69,7 +69,7 @@ export function inspectStoredEvent(
     return [
       {
         group: group.name,
-        state: states.in(at, fired),
+        state: states.stateInGroup(at, fired),
         failures: failed?.failures,
         lastError: failed?.error || undefined,
         stack: failed?.stack,

@@ -227,9 +227,9 @@ class ScanFilter {
 
   #stateOf(event: FiredEvent): EventState | undefined {
     const { group } = this.#scan;
-    if (group === undefined) return this.#states.of(event);
+    if (group === undefined) return this.#states.combinedState(event);
     const at = group.partitions.get(event.partition.number);
-    return at && this.#states.in(at, event);
+    return at && this.#states.stateInGroup(at, event);
   }
 
   #firstKey(

@@ -11,7 +11,7 @@ import type { Topic } from "../topics/topic.ts";
 
 export interface Tally {
   readonly isComplete: boolean;
-  readOn(tip: ReadView): void;
+  readNextSlice(tip: ReadView): void;
 }
 
 /** Returns the tally of each partition's due index. All of them add to the same sums. */

@@ -58,7 +58,7 @@ export function predecessorsAt(
     if (stored === undefined) return [];
     const times = timesOf(stored);
     if (isPending(view, place)) return [{ ...place, ...times, holder: undefined }];
-    if (!isUnfinished(states.of(states.find(place)))) return [];
+    if (!isUnfinished(states.combinedState(states.find(place)))) return [];
     const groups = [...place.partition.positions].filter(({ ephemeral }) => !ephemeral);
     const [holder] = groups.flatMap((group) => states.holderOf(group, place.offset) ?? []);
     return [{ ...place, ...times, holder }];

@@ -92,7 +92,7 @@ export function publishReplacing(
     if (earlier !== undefined) superseded.push(earlier);
     const topic = catalog.find(event.topic);
     if (topic === undefined) continue;
-    const own = changes.placesOf(topic, event.id, tx);
+    const own = changes.locationsOf(topic, event.id, tx);
     changes.dropReplaced(tx, topic, { id: event.id, places: own });
     places.push(...own);
   }
@@ -124,7 +124,7 @@ function withDebounce(tx: Transaction, parts: ReplacementParts, events: Replacem
   const messages = Array.from({ length: list.count }, () => encodeBytesField(1, ""));
   for (const { topic: ref, id, item } of eventsOf(list, namespaceId)) {
     const topic = parts.catalog.ensure(tx, ref);
-    const predecessors = predecessorsAt(tx, states, parts.changes.placesOf(topic, id, tx));
+    const predecessors = predecessorsAt(tx, states, parts.changes.locationsOf(topic, id, tx));
     const given = list.bytes.subarray(list.start[item], list.end[item]);
     const { bytes, at, isSuccessor } = applyDebounce(given, predecessors, {
       ...debounce,

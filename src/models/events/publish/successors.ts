@@ -78,7 +78,7 @@ export class SuccessorTracker implements Sleeper {
 
   #release(tx: Transaction, topic: Topic, id: string): void {
     const { changes, open } = this.#parts;
-    const events = predecessorsAt(tx, new FiredStates(tx, open), changes.placesOf(topic, id));
+    const events = predecessorsAt(tx, new FiredStates(tx, open), changes.locationsOf(topic, id));
     const successor = events.find(({ isSuccessor }) => isSuccessor);
     if (successor === undefined) return;
     const [holder] = events.flatMap((event) => event.holder ?? []);

@@ -130,7 +130,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
     try {
       waiting.add(this);
       while (!this.#isEnded && !this.#sliceHasMore) {
-        if (this.#left <= 0 || !(await this.#readNext())) this.#isEnded = true;
+        if (this.#left <= 0 || !(await this.#readNextxtSlice())) this.#isEnded = true;
       }
       if (!this.#isEnded && this.#speed > 0) await this.#waitForPace();
     } catch (error) {
@@ -153,7 +153,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
   }
 
   /** Reads the next slice or the next window. Returns false at the end of the replay. */
-  async #readNext(): Promise<boolean> {
+  async #readNextxtSlice(): Promise<boolean> {
     const { clock, reads } = this.#source;
     if (this.#span === undefined && this.#window?.isEmpty !== false) {
       if (this.#position === undefined) return false;

@@ -150,7 +150,7 @@ export class BatchMaintenance implements Sleeper {
         if (isLinked) tx.delete(key);
         outbox.send(tx, { kind: "ended", number, index, end: { state: "cancelled" } });
       } else if (sweep.cancels) {
-        cancelled.push(...changes.placesOf(topic, id, tx));
+        cancelled.push(...changes.locationsOf(topic, id, tx));
       }
     }
     changes.cancel(tx, cancelled);

@@ -69,14 +69,14 @@ export interface BatchesParts extends BatchMaintenanceParts {
 }
 
 export class Batches {
-  readonly keeper: BatchMaintenance;
+  readonly maintenance: BatchMaintenance;
   readonly #parts: BatchesParts;
   readonly #list = new EventList();
   #lastNumber = 0;
 
   constructor(parts: BatchesParts) {
     this.#parts = parts;
-    this.keeper = new BatchMaintenance(parts);
+    this.maintenance = new BatchMaintenance(parts);
   }
 
   /**
@@ -159,7 +159,7 @@ export class Batches {
   }
 
   receive(tx: Transaction, message: Exclude<OutboxMessage, { kind: "copy" }>): void {
-    const { keeper } = this;
+    const { maintenance: keeper } = this;
     if ("topic" in message) {
       const topic = this.#parts.catalog.find(topicRef(message.namespaceId, message.topic));
       if (message.kind === "sweep") keeper.sweepTopic(tx, topic, message);
@@ -182,19 +182,19 @@ export class Batches {
     tx.put(batchKeys.end(number, index), jsonValue(end));
     this.#store(tx, { ...batch, [end.state]: batch[end.state] + 1 });
     const isFirstFailure = end.state === "dead" && batch.dead === 0;
-    if (isFirstFailure && batch.cancelsRest) this.keeper.planSweep(tx, number);
+    if (isFirstFailure && batch.cancelsRest) this.maintenance.planSweep(tx, number);
   }
 
   #store(tx: Transaction, batch: BatchRow): void {
     tx.put(batchKeys.batch(batch.number), jsonValue(batch));
     if (!allChildrenEnded(batch)) return;
     this.#parts.outbox.send(tx, { kind: "release", namespaceId: batch.namespaceId, ...batch.join });
-    this.keeper.planExpiry(tx, batch);
+    this.maintenance.planExpiry(tx, batch);
   }
 
   #release(tx: Transaction, topic: Topic, join: { id: string; at: number }): void {
     const { changes, clock } = this.#parts;
-    const places = changes.placesOf(topic, join.id, tx);
+    const places = changes.locationsOf(topic, join.id, tx);
     // An operator may have cancelled the join, or run it early.
     const held = places.filter(({ partition, offset }) => {
       return findStoredEvent(tx, partition, offset)?.due === HELD_EVENT_DUE_TIME;

@@ -161,7 +161,7 @@ export class EventResults {
   /**
    * Rechecks batches and waiters, because events of the topic may have ended without a delivery.
    */
-  skipping(tx: Transaction, topic: Topic): void {
+  recheckTopic(tx: Transaction, topic: Topic): void {
     this.batches.recheck(tx, topic);
     tx.onApplied(() => this.waiters.wakeAll());
   }
@@ -178,7 +178,7 @@ export class EventResults {
     topic: Topic,
     id: string,
   ): { place: EventLocation; value: EventResult } | undefined {
-    const found = this.#parts.changes.placesOf(topic, id).flatMap((place) => {
+    const found = this.#parts.changes.locationsOf(topic, id).flatMap((place) => {
       const stored = findStoredEvent(tip, place.partition, place.offset);
       return stored ? [{ place, stored, state: this.#stateAt(tip, topic, place) }] : [];
     });
@@ -232,10 +232,10 @@ export class EventResults {
       if (stored !== "out") return stored;
       // Report "running" until the acknowledgement is stored, because the result is not readable
       // before.
-      const state = states.in(at, event);
+      const state = states.stateInGroup(at, event);
       return state === "acknowledged" ? "running" : state;
     });
-    return inGroups.length === 0 ? states.of(event) : combineGroupStates(inGroups);
+    return inGroups.length === 0 ? states.combinedState(event) : combineGroupStates(inGroups);
   }
 
   #errorAt(tip: ReadView, topic: Topic, { partition, offset }: EventLocation) {

@@ -37,7 +37,7 @@ async function opened(t: { after(run: () => Promise<void>): void }) {
   return { clock, model, shard, index, writeRuns, publish, acknowledge };
 }
 
-test("DedupExpiry.forget() keeps the ids of events that are pending, however old", async (t) => {
+test("DedupExpiry.dropExpired() keeps the ids of events that are pending, however old", async (t) => {
   const { clock, model, index, writeRuns, publish, acknowledge } = await opened(t);
   const due = clock.now() + 10 * hour;
   await publish("ab", due);
@@ -63,7 +63,7 @@ test("DedupExpiry.forget() keeps the ids of events that are pending, however old
   assert.deepEqual(await publish("ab", clock.now()), [true, true]);
 });
 
-test("DedupExpiry.forget() does not fill the index with an id that very many events have", async (t) => {
+test("DedupExpiry.dropExpired() does not fill the index with an id that very many events have", async (t) => {
   const { clock, model, shard, index, writeRuns } = await opened(t);
   const event = { topic: "t", id: "a", at: clock.now() + 10 * hour, payload: "p" };
   await shard.execute((tx) => {

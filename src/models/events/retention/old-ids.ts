@@ -47,7 +47,7 @@ export class DedupExpiry {
   /**
    * Drops the segments that are older than every topic's `dedupTtlMs`. `now` is wall-clock time.
    */
-  async forget(now: number): Promise<void> {
+  async dropExpired(now: number): Promise<void> {
     let ttlMs = 0;
     for (const topic of this.#catalog.topics()) ttlMs = Math.max(ttlMs, topic.settings.dedupTtlMs);
     const before = now - ttlMs;

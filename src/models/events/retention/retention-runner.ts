@@ -160,7 +160,7 @@ export class RetentionRunner implements Sleeper {
       }
       await this.#removeNotes(topic, result);
     }
-    await this.#oldIds.forget(this.#clock.now());
+    await this.#oldIds.dropExpired(this.#clock.now());
     return result;
   }
 

@@ -70,7 +70,7 @@ test("ScheduleCorrector computes nothing if the clock and time zone database are
   const fixture = new Fixture();
   fixture.put("a");
   fixture.now += 3 * hour;
-  fixture.follower.doubt(fixture.places());
+  fixture.follower.queueCheck(fixture.places());
   assert.equal(await fixture.settle(), 1);
   assert.equal(fixture.computed, 0);
 });
@@ -80,7 +80,7 @@ test("ScheduleCorrector recomputes schedules in batches after the clock was set 
   fixture.now += 8 * hour;
   for (let each = 0; each < 250; each++) fixture.put(`n${each}`);
   fixture.now -= 8 * hour;
-  fixture.follower.doubt(fixture.places());
+  fixture.follower.queueCheck(fixture.places());
   assert.equal(await fixture.settle(), 5);
   assert.equal(fixture.computed, 250);
   assert.ok(fixture.places().every(({ nextAt }) => nextAt === start + hour));
@@ -93,7 +93,7 @@ test("ScheduleCorrector recomputes a schedule once after the time zone database 
   const progress = { nextAt: start + hour / 2, runs: 7, zones: "1999a" };
   await fixture.execute((tx) => tx.put(`${key}\x00`, jsonValue(progress)));
   for (const computed of [1, 1]) {
-    fixture.follower.doubt(fixture.places());
+    fixture.follower.queueCheck(fixture.places());
     await fixture.settle();
     assert.equal(fixture.computed, computed);
     const schedule = readSchedule(fixture.shard.tip, key);
@@ -109,7 +109,7 @@ test("ScheduleCorrector retries later, and skips schedules that cannot be comput
   const key = scheduleKey(1, "a");
   const row = { topic: "t", name: "a", cron: "0 * * * *", timeZone: "Mars/Phobos", payload: "" };
   await fixture.execute((tx) => tx.put(key, jsonValue(row)));
-  fixture.follower.doubt(fixture.places());
+  fixture.follower.queueCheck(fixture.places());
   fixture.failure = new CronosError("DISK_FULL", "Disk is full");
   await fixture.settle();
   assert.equal(fixture.wakeAt, fixture.now + 1000);
@@ -126,11 +126,11 @@ test("ScheduleCorrector cancels the check of one schedule on request, and of all
   const fixture = new Fixture();
   for (const name of ["a", "b"]) fixture.put(name);
   fixture.now -= hour;
-  fixture.follower.doubt(fixture.places());
-  fixture.follower.trust(scheduleKey(1, "a"));
+  fixture.follower.queueCheck(fixture.places());
+  fixture.follower.cancelCheck(scheduleKey(1, "a"));
   await fixture.settle();
   assert.equal(fixture.computed, 1);
-  fixture.follower.doubt(fixture.places());
+  fixture.follower.queueCheck(fixture.places());
   fixture.follower.close();
   assert.equal(fixture.wakeAt, undefined);
   fixture.follower.wake();

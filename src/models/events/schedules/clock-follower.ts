@@ -42,14 +42,14 @@ export class ScheduleCorrector implements Sleeper {
   }
 
   /** Queues these schedules for a check, which starts in the next tick of the event loop. */
-  doubt(places: Iterable<Pick<NextScheduleRun, "key" | "isZoned">>): void {
+  queueCheck(places: Iterable<Pick<NextScheduleRun, "key" | "isZoned">>): void {
     const { alarm, clock } = this.#options;
     for (const { key, isZoned } of places) this.#unchecked.set(key, isZoned);
     if (this.#unchecked.size > 0) alarm.set(this, clock.now());
   }
 
   /** Cancels the queued check of a schedule, for example because it was deleted. */
-  trust(key: Key): void {
+  cancelCheck(key: Key): void {
     this.#unchecked.delete(key);
   }
 

@@ -108,7 +108,7 @@ export class OverlapCheck {
     for (const group of this.#options.groupsOf(topic)) {
       const at = group.partitions.get(place.partition.number);
       if (at === undefined || group.ephemeral) continue;
-      if (isUnfinished(states.in(at, event))) behind.push(group);
+      if (isUnfinished(states.stateInGroup(at, event))) behind.push(group);
       else finished++;
     }
     return { behind, finished };

@@ -37,7 +37,7 @@ async function play(simulated: SimulatedSchedules, each: Step, input: ScheduleIn
     simulated.failure = undefined;
   } else if (each.kind === "jump") {
     simulated.now += each.ms;
-    simulated.ring();
+    simulated.fireTimers();
   } else {
     simulated.kill();
     simulated.restart();

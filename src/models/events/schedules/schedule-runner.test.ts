@@ -44,8 +44,8 @@ test("ScheduleRunner catches up in steps, each durable before the next", async (
   simulated.kill();
   simulated.now += 250_000;
   simulated.restart();
-  simulated.ring();
-  simulated.ring();
+  simulated.fireTimers();
+  simulated.fireTimers();
   assert.equal(simulated.published("tip").length, 100);
   await simulated.settle();
   assert.equal(simulated.published().length, 250);
@@ -71,7 +71,7 @@ test("ScheduleRunner republishes only the runs that were lost in a crash", async
   await simulated.put(input);
   await simulated.advance(minute);
   simulated.now += minute;
-  simulated.ring();
+  simulated.fireTimers();
   assert.equal(simulated.published("tip").length, 2);
   simulated.kill();
   assert.equal(simulated.published().length, 1);
@@ -111,7 +111,7 @@ test("ScheduleRunner applies a change that arrives during a run", async () => {
   const simulated = new SimulatedSchedules();
   await simulated.put({ ...input, cron: "0 * * * *" });
   simulated.now += 60 * minute;
-  simulated.ring();
+  simulated.fireTimers();
   const put = simulated.put(input);
   await simulated.settle();
   await put;
@@ -156,7 +156,7 @@ test("ScheduleRunner runs many schedules that are due together, a few at once", 
     await simulated.put({ ...input, name: `n${each}`, missed: "skip" });
   }
   simulated.now += minute;
-  simulated.ring();
+  simulated.fireTimers();
   assert.equal(simulated.published("tip").length, 32);
   simulated.now += 5000;
   await simulated.settle();

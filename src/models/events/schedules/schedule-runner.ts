@@ -159,7 +159,7 @@ export class ScheduleRunner {
       if (place !== undefined) places.push(place);
     }
     for (const place of places) this.#setNextRun(place);
-    this.#corrector.doubt(places);
+    this.#corrector.queueCheck(places);
   }
 
   /** Creates or replaces a schedule; see putSchedule(). */
@@ -226,7 +226,7 @@ export class ScheduleRunner {
   }
 
   #clockSetBack(): void {
-    this.#corrector.doubt(Array.from(this.#entries.keys(), (key) => ({ key, isZoned: true })));
+    this.#corrector.queueCheck(Array.from(this.#entries.keys(), (key) => ({ key, isZoned: true })));
   }
 
   /**
@@ -244,7 +244,7 @@ export class ScheduleRunner {
     if (entry === undefined) return;
     this.#entries.delete(key);
     this.#waiting.delete(entry);
-    this.#corrector.trust(key);
+    this.#corrector.cancelCheck(key);
     this.#options.alarm.cancel(entry);
     if (this.#entries.size > 0) return;
     this.#watch?.cancel();

@@ -48,7 +48,7 @@ export class Catalog {
    */
   firstGroupId: number | undefined;
   /** Called before an operation is refused because the topic is closed. */
-  onAway: (topic: Topic) => void = () => {};
+  onRemote: (topic: Topic) => void = () => {};
   /** The topics of the namespace "global", by name. */
   readonly #topics = new Map<string, Topic>();
   /** The topics of the other namespaces, by namespace id and name. Empty maps are removed. */
@@ -107,7 +107,7 @@ export class Catalog {
   }
 
   /** Returns whether the topic is open on this shard, or would be created here. */
-  isHere(ref: TopicRef): boolean {
+  isLocal(ref: TopicRef): boolean {
     const topic = this.find(ref);
     return topic === undefined ? this.firstGroupId === undefined : topic.away === undefined;
   }
@@ -118,7 +118,7 @@ export class Catalog {
     if (topic === undefined ? this.firstGroupId === undefined : topic.away === undefined) {
       return topic;
     }
-    if (topic !== undefined) this.onAway(topic);
+    if (topic !== undefined) this.onRemote(topic);
     throw topicMovedError(topicRefName(ref));
   }
 
@@ -126,7 +126,7 @@ export class Catalog {
   findWhole(ref: TopicRef): Topic | undefined {
     const topic = this.findOpen(ref);
     if (topic?.isDivided !== true) return topic;
-    this.onAway(topic);
+    this.onRemote(topic);
     throw topicMovedError(topic.name);
   }
 
@@ -148,7 +148,7 @@ export class Catalog {
    * Returns the topic for a subscription, creating it provisionally if needed. See
    * `ProvisionalTopicState`.
    */
-  await(tx: Transaction, ref: TopicRef, awaited: ProvisionalTopicState): Topic {
+  ensureProvisional(tx: Transaction, ref: TopicRef, awaited: ProvisionalTopicState): Topic {
     const topic = this.findOpen(ref);
     if (topic === undefined) return this.#create(tx, ref, { ...this.defaults, awaited });
     if (topic.awaited === "forget" && awaited === "keep") this.#setAwaited(tx, topic, awaited);

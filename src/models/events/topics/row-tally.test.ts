@@ -17,10 +17,10 @@ test("RowTally counts each row once, whether it changes before or after the scan
     });
   };
   for (let number = 0; number < 3000; number += 2) change(number, 1);
-  tally.readOn(store);
+  tally.readNextSlice(store);
   assert.equal(tally.isComplete, false);
   for (const number of [1, 2999]) change(number, 1);
   for (const number of [0, 2, 2998]) change(number, -1);
-  tally.readOn(store);
+  tally.readNextSlice(store);
   assert.deepEqual([tally.isComplete, sums.rows], [true, 1499]);
 });

@@ -43,7 +43,7 @@ export class RowTally<Item, Kept extends TallySums<Item>> {
   }
 
   /** Counts the next slice of rows. */
-  readOn(tip: ReadView): void {
+  readNextSlice(tip: ReadView): void {
     if (this.#next === undefined) return;
     let rows = 0;
     for (const row of tip.range(this.#next, this.#end, { limit: SLICE_ROWS })) {

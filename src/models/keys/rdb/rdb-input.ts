@@ -21,11 +21,11 @@ export class RdbInput {
   }
 
   *length(): RdbReader<number> {
-    return Number(yield* this.exact());
+    return Number(yield* this.exactLength());
   }
 
   /** Reads a length without rounding. A 64-bit length is returned as a bigint. */
-  *exact(): RdbReader<number | bigint> {
+  *exactLength(): RdbReader<number | bigint> {
     return yield* lengthAfter((yield 1).readUInt8());
   }
 

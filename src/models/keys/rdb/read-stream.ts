@@ -147,7 +147,7 @@ function* readGroup(
 }
 
 function* readId(input: RdbInput): RdbReader<StreamId> {
-  return idOf(BigInt(yield* input.exact()), BigInt(yield* input.exact()));
+  return idOf(BigInt(yield* input.exactLength()), BigInt(yield* input.exactLength()));
 }
 
 function idOf(ms: bigint, sequence: bigint): StreamId {

@@ -93,7 +93,7 @@ export class SortedSet {
    * Returns the lowest member from the header's cache, for a pop. If it returns undefined, use
    * read().
    */
-  next(): ScoredMember | undefined {
+  peekCachedLowest(): ScoredMember | undefined {
     if (this.size <= BLOCK_ROWS_MAX) return undefined;
     const { first } = this.#ranks;
     // Refill from the last cached key, so that the scan does not step over rows deleted by earlier

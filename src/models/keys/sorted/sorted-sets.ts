@@ -126,7 +126,7 @@ export function popFromSortedSet(
   const reverse = pop.end === "max";
   const limit = Math.min(pop.count, set.size);
   const slice = { places: allSortKeys, reverse, skip: 0, limit };
-  const next = limit === 1 && !reverse ? set.next() : undefined;
+  const next = limit === 1 && !reverse ? set.peekCachedLowest() : undefined;
   const entries = next === undefined ? collectScoredMembers(set.read(slice)) : [next];
   for (const entry of entries) set.remove(tx, entry);
   set.save(tx, reverse ? "zpopmax" : "zpopmin");

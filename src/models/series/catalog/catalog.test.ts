@@ -35,8 +35,8 @@ test("Catalog.createDatabase adds the default policy, and is idempotent", async 
     created,
   );
   assert.equal(catalog.policy(created)?.name, "autogen");
-  assert.throws(() => catalog.needDatabase("x"), /^CronosError: database not found: x$/);
-  assert.throws(() => catalog.needPolicy(created, "x"), /retention policy not found: x/);
+  assert.throws(() => catalog.requireDatabase("x"), /^CronosError: database not found: x$/);
+  assert.throws(() => catalog.requirePolicy(created, "x"), /retention policy not found: x/);
 });
 
 test("Catalog rejects invalid names and policies with the messages of InfluxDB 1.x", async () => {
@@ -101,24 +101,24 @@ test("Catalog alters and drops policies; the window length stays", async () => {
   run((tx) => {
     catalog.alterPolicy(tx, place, { now: 0n, duration: 24n * hour, shardDuration: hour });
   });
-  const altered = catalog.needPolicy(catalog.needDatabase("db"));
+  const altered = catalog.requirePolicy(catalog.requireDatabase("db"));
   assert.deepEqual([altered.shardDuration, altered.windowHours], [hour, 168]);
   const tooLong = { now: 0n, shardDuration: 48n * hour };
   assert.throws(() => run((tx) => catalog.alterPolicy(tx, place, tooLong)), {
     message: "retention policy duration must be greater than the shard duration",
   });
   run((tx) => catalog.createPolicy(tx, "db", { name: "p", isDefault: true }));
-  assert.equal(catalog.needDatabase("db").defaultPolicy, "p");
+  assert.equal(catalog.requireDatabase("db").defaultPolicy, "p");
   assert.equal(run((tx) => catalog.dropPolicy(tx, "db", "p"))?.name, "p");
   assert.equal(
     run((tx) => catalog.dropPolicy(tx, "db", "p")),
     undefined,
   );
-  assert.throws(() => catalog.needPolicy(catalog.needDatabase("db")), {
+  assert.throws(() => catalog.requirePolicy(catalog.requireDatabase("db")), {
     message: "retention policy not found: p",
   });
   run((tx) => catalog.createPolicy(tx, "db", { name: "p" }));
-  assert.equal(catalog.needPolicy(catalog.needDatabase("db")).name, "p");
+  assert.equal(catalog.requirePolicy(catalog.requireDatabase("db")).name, "p");
 });
 
 test("Catalog matches its rows, also after operations are undone", async () => {
@@ -152,12 +152,12 @@ test("Catalog matches its rows, also after operations are undone", async () => {
   undone(fill);
   assert.deepEqual(state(catalog), []);
   run(fill);
-  run((tx) => catalog.ensureMeasurement(tx, catalog.needDatabase("db"), "x".repeat(3000)));
+  run((tx) => catalog.ensureMeasurement(tx, catalog.requireDatabase("db"), "x".repeat(3000)));
   assert.deepEqual(state(new Catalog(shard.tip)), state(catalog));
   const before = state(catalog);
   undone((tx) => catalog.dropDatabase(tx, "db"));
   assert.deepEqual(
-    catalog.measurement(catalog.needDatabase("db"), "cpu")?.fields.map(({ name }) => name),
+    catalog.measurement(catalog.requireDatabase("db"), "cpu")?.fields.map(({ name }) => name),
     ["a", "b"],
   );
   assert.deepEqual(state(catalog), before);

@@ -103,7 +103,7 @@ export class Catalog implements DerivedState {
   }
 
   /** Returns the named database, or throws "database not found: x". */
-  needDatabase(name: string): SeriesDatabase {
+  requireDatabase(name: string): SeriesDatabase {
     const found = this.#databases.get(name);
     if (found === undefined) throw databaseNotFound(name);
     return found;
@@ -116,7 +116,7 @@ export class Catalog implements DerivedState {
   }
 
   /** Works like policy(), but throws "retention policy not found: x" if the policy is missing. */
-  needPolicy(database: SeriesDatabase, name = ""): RetentionPolicy {
+  requirePolicy(database: SeriesDatabase, name = ""): RetentionPolicy {
     const found = this.policy(database, name);
     if (found === undefined) throw policyNotFound(name === "" ? database.defaultPolicy : name);
     return found;
@@ -175,7 +175,7 @@ export class Catalog implements DerivedState {
 
   /** Renames a database. Throws if the new name is taken. */
   renameDatabase(tx: Transaction, name: string, newName: string): void {
-    const database = this.needDatabase(name);
+    const database = this.requireDatabase(name);
     checkDatabaseName(newName);
     if (name === newName) return;
     if (this.#databases.has(newName)) {
@@ -195,7 +195,7 @@ export class Catalog implements DerivedState {
     { isDefault = false, ...spec }: PolicySpec & { readonly isDefault?: boolean },
   ): RetentionPolicy {
     const draft = newPolicy({ ...spec, name: spec.name ?? "" });
-    const database = this.needDatabase(databaseName);
+    const database = this.requireDatabase(databaseName);
     const found = database.policies.find(({ name }) => name === draft.name);
     if (found !== undefined) {
       const isSame =
@@ -229,7 +229,7 @@ export class Catalog implements DerivedState {
       readonly now: bigint;
     },
   ): void {
-    const database = this.needDatabase(place.database);
+    const database = this.requireDatabase(place.database);
     const policy = database.policies.find(({ name }) => name === place.policy);
     if (policy === undefined) throw policyNotFound(place.policy);
     const altered = alteredPolicy(policy, spec, now);
@@ -241,7 +241,7 @@ export class Catalog implements DerivedState {
   }
 
   /** Records that a policy removes points before `cutBefore` (ns). Ignores a dropped policy. */
-  noteCut(tx: Transaction, policyId: number, cutBefore: bigint): void {
+  recordRetentionCutoff(tx: Transaction, policyId: number, cutBefore: bigint): void {
     const isBehind = (policy: RetentionPolicy): boolean => {
       return policy.id === policyId && (policy.cutBefore ?? cutBefore - 1n) < cutBefore;
     };
@@ -299,7 +299,7 @@ export class Catalog implements DerivedState {
    * Creates shard groups for the existing windows, if this is the first write of a release that
    * records shard groups.
    */
-  beginGroups(tx: Transaction, windows: () => readonly WindowId[]): void {
+  initializeShardGroups(tx: Transaction, windows: () => readonly WindowId[]): void {
     const bytes = this.#hasGroups ? undefined : tx.get(countersKey);
     if (bytes === undefined) return;
     const policies = new Map<number, RetentionPolicy>();
@@ -416,14 +416,14 @@ export class Catalog implements DerivedState {
     }
     measurement.renameField(field.name, name);
     tx.onUndone(() => measurement.renameField(name, field.name));
-    for (const form of measurement.formsOf(name)) putField(tx, measurement, form);
+    for (const form of measurement.variantsOf(name)) putField(tx, measurement, form);
     this.#invalidateCachedIds(tx);
   }
 
   /** Hides all type variants of a field and returns their ids. The caller removes the values. */
   dropField(tx: Transaction, measurement: Measurement, name: string): number[] {
     this.#invalidateCachedIds(tx);
-    return measurement.formsOf(name).map((form) => {
+    return measurement.variantsOf(name).map((form) => {
       const dropped: Field = { ...form, isDropped: true };
       measurement.setField(dropped);
       tx.onUndone(() => measurement.setField(form));
@@ -459,7 +459,7 @@ export class Catalog implements DerivedState {
     measurement: Measurement,
     { field, about }: { readonly field: Field; readonly about: Description },
   ): void {
-    for (const form of measurement.formsOf(field.name)) {
+    for (const form of measurement.variantsOf(field.name)) {
       const { id, name, type, isGrouped, isSet } = form;
       const flags = { ...(isGrouped === true && { isGrouped }), ...(isSet === true && { isSet }) };
       const described: Field = { id, name, type, ...flags, ...about };

@@ -9,18 +9,18 @@ test("Measurement lists the type variants of a field, newest first", () => {
   const c = { id: 2, name: "v", type: 2 } as const;
   for (const field of [a, b, c]) m.setField(field);
   assert.equal(m.field("v"), c);
-  assert.deepEqual(m.formsOf("v"), [c, a]);
+  assert.deepEqual(m.variantsOf("v"), [c, a]);
   assert.deepEqual(m.newestFields, [b, c]);
   const set = { ...c, isSet: true };
   m.setField(set);
-  assert.deepEqual(m.formsOf("v"), [set, a]);
+  assert.deepEqual(m.variantsOf("v"), [set, a]);
   m.renameField("v", "x");
   assert.deepEqual(
-    m.formsOf("x").map(({ name }) => name),
+    m.variantsOf("x").map(({ name }) => name),
     ["x", "x"],
   );
-  assert.deepEqual([m.formsOf("v"), m.field("v")], [[], undefined]);
+  assert.deepEqual([m.variantsOf("v"), m.field("v")], [[], undefined]);
   m.dropNewestField();
-  assert.deepEqual(m.formsOf("x"), [{ ...a, name: "x" }]);
+  assert.deepEqual(m.variantsOf("x"), [{ ...a, name: "x" }]);
   assert.equal(m.newestFields, m.fields);
 });

@@ -77,7 +77,7 @@ export class Measurement {
   }
 
   /** Returns all type variants of a field, newest first. */
-  formsOf(name: string): readonly Field[] {
+  variantsOf(name: string): readonly Field[] {
     const only = this.#byName.get(name);
     return this.#variants.get(name) ?? (only === undefined ? [] : [only]);
   }
@@ -94,7 +94,7 @@ export class Measurement {
     this.#byId[field.id] = field;
     if (field.isDropped === true) {
       this.#hasDropped = true;
-      const left = this.formsOf(field.name).filter(({ id }) => id !== field.id);
+      const left = this.variantsOf(field.name).filter(({ id }) => id !== field.id);
       return this.#setVariants(field.name, left);
     }
     const newest = this.#byName.get(field.name);
@@ -103,7 +103,7 @@ export class Measurement {
       this.#byName.set(field.name, field);
       return;
     }
-    const others = this.formsOf(field.name).filter(({ id }) => id !== field.id);
+    const others = this.variantsOf(field.name).filter(({ id }) => id !== field.id);
     this.#setVariants(
       field.name,
       [field, ...others].toSorted((a, b) => b.id - a.id),
@@ -112,7 +112,7 @@ export class Measurement {
 
   /** Renames a field. The new name must be unused. Only the catalog calls this. */
   renameField(name: string, newName: string): void {
-    const forms = this.formsOf(name);
+    const forms = this.variantsOf(name);
     this.#setVariants(name, []);
     for (const form of forms) this.setField({ ...form, name: newName });
   }
@@ -123,7 +123,7 @@ export class Measurement {
     if (field === undefined) return;
     this.#setVariants(
       field.name,
-      this.formsOf(field.name).filter(({ id }) => id !== field.id),
+      this.variantsOf(field.name).filter(({ id }) => id !== field.id),
     );
   }
 

@@ -77,17 +77,17 @@ test("legacy groups contain the fields that predate shard groups", async () => {
   const m = shard.run((tx) => catalog.ensureMeasurement(tx, database, "m"));
   // This is the state that an earlier release leaves.
   m.setField({ id: 0, name: "old", type: fieldType.integer });
-  const policyId = catalog.needPolicy(database).id;
+  const policyId = catalog.requirePolicy(database).id;
   const windows = [
     { policyId, startHour: 0 },
     { policyId, startHour: 336 },
   ];
-  shard.run((tx) => catalog.beginGroups(tx, () => windows));
-  shard.run((tx) => catalog.beginGroups(tx, () => assert.fail("Groups were begun")));
+  shard.run((tx) => catalog.initializeShardGroups(tx, () => windows));
+  shard.run((tx) => catalog.initializeShardGroups(tx, () => assert.fail("Groups were begun")));
   const field = shard.run((tx) => catalog.createField(tx, m, { name: "new", type: 1 }));
   shard.run((tx) => {
     const [old, other] = [0, 200].map((hours) => {
-      return ensureShardGroup(tx, catalog.needPolicy(database), hours * hour);
+      return ensureShardGroup(tx, catalog.requirePolicy(database), hours * hour);
     });
     assert.ok(old !== undefined && other !== undefined);
     assert.deepEqual([old.isOld, old.to, other.isOld], [true, 168 * hour, false]);
@@ -101,7 +101,7 @@ test("groups are removed with their last window, field lists with their measurem
   const { shard } = await openTestShard();
   const catalog = new Catalog(shard.tip);
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
-  const own = catalog.needPolicy(database);
+  const own = catalog.requirePolicy(database);
   const m = shard.run((tx) => catalog.ensureMeasurement(tx, database, "m"));
   const count = (): number => [...shardGroupsBetween(shard.tip, own.id, fullSecondsRange)].length;
   const group = shard.run((tx) => {

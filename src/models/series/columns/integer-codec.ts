@@ -135,11 +135,11 @@ function packGroup(writer: SeriesWriter, values: Float64Array, group: Group): vo
 /** Decodes `count` integers that encodeIntegers() wrote. Throws CORRUPTION if they are invalid. */
 export function decodeIntegers(reader: SeriesReader, count: number): Float64Array {
   const kind = reader.u8();
-  const first = reader.safe();
+  const first = reader.safeInteger();
   const values = new Float64Array(count);
   if (kind === CONSTANT) return values.fill(first);
   if (kind === LINEAR) {
-    const step = reader.safe();
+    const step = reader.safeInteger();
     for (let i = 0; i < count; i++) values[i] = first + i * step;
     return values;
   }
@@ -159,7 +159,7 @@ function decodeGroups(reader: SeriesReader, values: Float64Array, first: number)
     if (width > WIDTH_MAX && width !== RAW_WIDTH)
       throw corruptPointsError(`integers have ${width} bits`);
     kinds[i] = kind;
-    bases[i] = reader.safe();
+    bases[i] = reader.safeInteger();
     length += packedGroupBytes(
       Math.min(PACK_GROUP_SIZE, values.length - i * PACK_GROUP_SIZE),
       width,

@@ -171,23 +171,23 @@ export class SeriesReader {
       if (Number.isNaN(value)) throw corruptPointsError("a value is not a number");
       return value;
     }
-    return this.count(-SMALL_MAX, SMALL_MAX);
+    return this.integerInRange(-SMALL_MAX, SMALL_MAX);
   }
 
   /** Reads an integer, and throws CORRUPTION if it is outside the safe range. */
-  safe(): number {
-    return this.count(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+  safeInteger(): number {
+    return this.integerInRange(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
   }
 
   /** Reads an integer, and throws CORRUPTION unless it is between `min` and `max`. */
-  count(min: number, max: number): number {
+  integerInRange(min: number, max: number): number {
     const value = this.integer();
     if (value >= min && value <= max) return value;
     throw corruptPointsError(`${value} must be from ${min} to ${max}`);
   }
 
   text(): string {
-    const length = this.count(0, this.left);
+    const length = this.integerInRange(0, this.left);
     this.at += length;
     if (this.at > this.end) throw corruptPointsError("they end too early");
     return this.bytes.toString("utf8", this.at - length, this.at);

@@ -47,7 +47,7 @@ export function decodeStringColumn(reader: SeriesReader, count: number): string[
   const kind = reader.u8();
   if (kind === PLAIN) return decodePlain(reader, count);
   if (kind !== DICTIONARY) throw corruptPointsError(`unknown encoding ${kind} of strings`);
-  const size = reader.count(1, count);
+  const size = reader.integerInRange(1, count);
   const dictionary = Array.from({ length: size }, () => reader.text());
   return Array.from(decodeIntegers(reader, count), (number) => {
     const text = dictionary[number];

@@ -46,7 +46,7 @@ test("HashIndex finds series that were added before, during and after a merge", 
     check(shard, hashes, end);
     assert.ok(hashes.isWorkDue);
     while (hashes.isWorkDue) {
-      shard.run((tx) => hashes.work(tx));
+      shard.run((tx) => hashes.mergeStep(tx));
       add(shard, hashes, [end, end + 10]);
       end += 10;
       if (round % 2 === 0) check(shard, hashes, end);
@@ -64,11 +64,11 @@ test("HashIndex resumes a merge that another process started", async () => {
   const { shard } = await openTestShard();
   let hashes = openHashes(shard);
   add(shard, hashes, [1, 60_000]);
-  while (hashes.isWorkDue) shard.run((tx) => hashes.work(tx));
+  while (hashes.isWorkDue) shard.run((tx) => hashes.mergeStep(tx));
   add(shard, hashes, [60_000, 70_000]);
   let isDone = false;
   for (let end = 70_000; !isDone; end += 5) {
-    isDone = shard.run((tx) => hashes.work(tx));
+    isDone = shard.run((tx) => hashes.mergeStep(tx));
     add(shard, hashes, [end, end + 5]);
     hashes = openHashes(shard);
     check(shard, hashes, end + 5);
@@ -98,7 +98,7 @@ test("HashIndex rolls back undone additions, and omits deleted series", async ()
     }
     hashes.flush(tx);
   });
-  while (hashes.isWorkDue) shard.run((tx) => hashes.work(tx));
+  while (hashes.isWorkDue) shard.run((tx) => hashes.mergeStep(tx));
   const isThere = [1, 2, 4, 5].map((id) => {
     return hashes.find(shard.tip, { hash: hashOf(id), measurementId: 1 }, () => true) === id;
   });

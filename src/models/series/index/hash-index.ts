@@ -3,7 +3,7 @@
  * bits. New hashes accumulate in memory and in one row per operation, and are merged into the
  * buckets in bulk, so that a new series costs a few bytes rather than a row.
  *
- *   new series ─▶ table in memory, row of the operation ── work() ──▶ buckets
+ *   new series ─▶ table in memory, row of the operation ── mergeStep() ──▶ buckets
  *
  *   row       key after "Si" + kind     value
  *   bucket    lowest hash u32           entries: hash u32, measurement u32, series u32
@@ -179,7 +179,7 @@ export class HashIndex {
   /**
    * Merges the next few buckets in a dedicated operation. Returns true when the merge is complete.
    */
-  work(tx: Transaction): boolean {
+  mergeStep(tx: Transaction): boolean {
     const isBegun = this.#layout.until > 0;
     const layout = isBegun ? this.#layout : this.#firstLayout();
     const merging = (isBegun ? this.#merging : undefined) ?? this.#begin(layout, isBegun);

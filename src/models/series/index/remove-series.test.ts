@@ -11,7 +11,7 @@ test("removeSeriesRows removes sparse and dense sets of ids, each only once", as
   const left = new Set(Array.from({ length: 5000 }, (_, i) => i + 1));
   shard.run((tx) => {
     for (const id of left) {
-      const found = index.look(tx, measurement, [["id", `${id}`]]);
+      const found = index.lookUp(tx, measurement, [["id", `${id}`]]);
       if (typeof found !== "number") index.create(tx, found);
     }
     index.flush(tx);

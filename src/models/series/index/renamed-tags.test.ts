@@ -50,7 +50,7 @@ test("renameTag() reuses a freed name, and keeps the tags distinct", async () =>
   await rename("c", "b");
   assert.match(await ask("SHOW SERIES"), /\[\["m,a=3"\],\["m,b=2"\],\["m,d=1"\]\]/);
   assert.match(await ask("SELECT sum(v) FROM m GROUP BY d"), /"d":"1".*,5\]/);
-  const [measurement] = models.catalog.measurements(models.catalog.needDatabase("db"));
+  const [measurement] = models.catalog.measurements(models.catalog.requireDatabase("db"));
   // Rebuild the in-memory state, as a restart does.
   const again = new SeriesIndex(shard.tip);
   assert.deepEqual(again.tagKeys(shard.tip, measurement?.id ?? 0), ["a", "b", "d"]);

@@ -34,12 +34,12 @@ export class RenamedTags {
   }
 
   /** Returns the stored name for a visible name. */
-  stored(measurementId: number, name: string): string {
+  storedName(measurementId: number, name: string): string {
     return this.#names.get(measurementId)?.stored.get(name) ?? name;
   }
 
   /** Returns the visible name for a stored name. */
-  named(measurementId: number, stored: string): string {
+  visibleName(measurementId: number, stored: string): string {
     return this.#names.get(measurementId)?.named.get(stored) ?? stored;
   }
 
@@ -48,7 +48,7 @@ export class RenamedTags {
   }
 
   /** Returns the tags with their visible names, sorted by those names. */
-  namedTags(measurementId: number, tags: readonly Tag[]): readonly Tag[] {
+  visibleTags(measurementId: number, tags: readonly Tag[]): readonly Tag[] {
     return replaced(tags, this.#names.get(measurementId)?.named);
   }
 
@@ -56,8 +56,8 @@ export class RenamedTags {
   rename(tx: Transaction, measurementId: number, { from, to }: { from: string; to: string }): void {
     const before = this.#names.get(measurementId);
     const stored = new Map(before?.stored);
-    stored.set(to, this.stored(measurementId, from));
-    stored.set(from, this.stored(measurementId, to));
+    stored.set(to, this.storedName(measurementId, from));
+    stored.set(from, this.storedName(measurementId, to));
     const pairs = [...stored].filter(([name, as]) => name !== as);
     if (pairs.length === 0) tx.delete(renamedTagsKey(measurementId));
     else tx.put(renamedTagsKey(measurementId), jsonBytes(pairs));

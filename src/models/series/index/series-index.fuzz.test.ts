@@ -51,7 +51,7 @@ class Pair {
           const known = [...model].find(([, series]) => {
             return series.measurementId === measurementId && same(series.tags, tags);
           });
-          const found = this.#index.look(tx, measurementId, tags.toReversed());
+          const found = this.#index.lookUp(tx, measurementId, tags.toReversed());
           const id = typeof found === "number" ? found : this.#index.create(tx, found);
           assert.equal(typeof found, known === undefined ? "object" : "number");
           assert.equal(id, known?.[0] ?? ++lastId);

@@ -16,7 +16,7 @@ function tagsOf(tags: Tags): Tag[] {
 }
 
 function create(index: SeriesIndex, tx: Transaction, tags: Tags): number {
-  const found = index.look(tx, measurement, tagsOf(tags));
+  const found = index.lookUp(tx, measurement, tagsOf(tags));
   return typeof found === "number" ? found : index.create(tx, found);
 }
 
@@ -49,9 +49,9 @@ test("SeriesIndex finds series by tags, ids by tag, keys and values in order", a
     { host: "c", région: "ü" },
   ) as [number, number, number];
   const { tip } = shard;
-  assert.equal(index.look(tip, measurement, tagsOf({ region: "eu", host: "b" })), b);
-  assert.equal(typeof index.look(tip, measurement, tagsOf({ host: "b" })), "object");
-  assert.equal(typeof index.look(tip, 8, tagsOf({ region: "eu", host: "b" })), "object");
+  assert.equal(index.lookUp(tip, measurement, tagsOf({ region: "eu", host: "b" })), b);
+  assert.equal(typeof index.lookUp(tip, measurement, tagsOf({ host: "b" })), "object");
+  assert.equal(typeof index.lookUp(tip, 8, tagsOf({ region: "eu", host: "b" })), "object");
   const eu = { key: "region", value: "eu" };
   assert.deepEqual([...index.seriesWithTag(tip, measurement, eu)], [a, b]);
   const withHost = [...index.setsWithKey(tip, measurement, "host")].flatMap((ids) => [...ids]);
@@ -138,7 +138,10 @@ test("SeriesIndex.removeSeries and removeMeasurement leave nothing behind", asyn
     values.map(({ value }) => value),
     ["x"],
   );
-  assert.equal(typeof index.look(shard.tip, measurement, tagsOf({ host: "a", r: "x" })), "object");
+  assert.equal(
+    typeof index.lookUp(shard.tip, measurement, tagsOf({ host: "a", r: "x" })),
+    "object",
+  );
   add({ host: "d", r: "x" });
   const r = { key: "r", value: "x" };
   assert.deepEqual([...index.seriesWithTag(shard.tip, measurement, r)], [ids[1], 4]);

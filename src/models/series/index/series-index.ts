@@ -155,12 +155,12 @@ export class SeriesIndex implements DerivedState {
 
   /** Returns the stored name of a tag, as a binary string. */
   #storedName(measurementId: number, key: string): string {
-    return this.#renamed.stored(measurementId, toBinaryString(key));
+    return this.#renamed.storedName(measurementId, toBinaryString(key));
   }
 
   /** Converts a stored tag name, such as one in an UnknownSeries, to the name that users see. */
   tagName(measurementId: number, stored: string): string {
-    return fromBinaryString(this.#renamed.named(measurementId, stored));
+    return fromBinaryString(this.#renamed.visibleName(measurementId, stored));
   }
 
   /** Returns whether any series has a tag value. Takes binary strings and the tag's stored name. */
@@ -181,7 +181,7 @@ export class SeriesIndex implements DerivedState {
       const isThere = key !== "" && this.#hasTag(view, measurementId, key);
       if (isThere) keys.push([key, ""]);
     }
-    return this.#renamed.namedTags(measurementId, keys).map(([key]) => fromBinaryString(key));
+    return this.#renamed.visibleTags(measurementId, keys).map(([key]) => fromBinaryString(key));
   }
 
   /**
@@ -231,7 +231,7 @@ export class SeriesIndex implements DerivedState {
    */
   binaryTagsOf(view: ReadView, measurementId: number, id: number): readonly Tag[] | undefined {
     const tags = this.#stored.get(view, measurementId, id);
-    return tags === undefined ? undefined : this.#renamed.namedTags(measurementId, tags);
+    return tags === undefined ? undefined : this.#renamed.visibleTags(measurementId, tags);
   }
 
   /**
@@ -240,7 +240,7 @@ export class SeriesIndex implements DerivedState {
    */
   *tagsOfAll(view: ReadView, measurementId: number): Iterable<readonly Tag[]> {
     for (const tags of this.#stored.all(view, measurementId)) {
-      yield this.#renamed.namedTags(measurementId, tags);
+      yield this.#renamed.visibleTags(measurementId, tags);
     }
   }
 
@@ -249,7 +249,7 @@ export class SeriesIndex implements DerivedState {
    * for create() if there is no such series. Series that are not flushed yet are visible only to
    * the operation that created them.
    */
-  look(view: ReadView, measurementId: number, tags: readonly Tag[]): number | UnknownSeries {
+  lookUp(view: ReadView, measurementId: number, tags: readonly Tag[]): number | UnknownSeries {
     const sorted = sortedTags(this.#renamed.storedTags(measurementId, tags));
     const hash = this.#hasher.hash(measurementId, sorted);
     const found = this.#hashes.find(view, { hash, measurementId }, (id) => {
@@ -260,7 +260,7 @@ export class SeriesIndex implements DerivedState {
   }
 
   /**
-   * Creates a series and returns its id. `series` must come from look() in the same operation and
+   * Creates a series and returns its id. `series` must come from lookUp() in the same operation and
    * must not have been created since. The operation must call flush() before it ends.
    */
   create(tx: Transaction, series: UnknownSeries): number {
@@ -299,7 +299,7 @@ export class SeriesIndex implements DerivedState {
     const from = toBinaryString(names.from);
     const to = toBinaryString(names.to);
     const isThere = (name: string): boolean => {
-      return this.#hasTag(tx, measurementId, this.#renamed.stored(measurementId, name));
+      return this.#hasTag(tx, measurementId, this.#renamed.storedName(measurementId, name));
     };
     if (!isThere(from)) throw seriesError("NOT_FOUND", `tag not found: ${names.from}`);
     if (from === to) return;
@@ -430,7 +430,7 @@ export class SeriesIndex implements DerivedState {
   }
 
   #work(tx: Transaction): boolean {
-    if (this.#hashes.isWorkDue) this.#hashes.work(tx);
+    if (this.#hashes.isWorkDue) this.#hashes.mergeStep(tx);
     else if (this.#merger.isDue) this.#merger.step(tx);
     else return false;
     return true;

@@ -16,7 +16,7 @@ async function openLimits(max: CardinalityLimits): Promise<(...tags: Tag[]) => s
   return (...tags) =>
     shard.run((tx) => {
       const measurement = catalog.ensureMeasurement(tx, database, "m");
-      const found = index.look(tx, measurement.id, tags);
+      const found = index.lookUp(tx, measurement.id, tags);
       if (typeof found === "number") return "known";
       const refusal = limits.refusal({ view: tx, database, measurement }, found);
       if (refusal === undefined) index.create(tx, found);

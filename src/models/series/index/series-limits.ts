@@ -74,7 +74,7 @@ export class SeriesLimits {
   }
 
   /** Reports a dropped point to the quota. refusal() cannot, as it may run twice for one point. */
-  dropped(database: SeriesDatabase): void {
+  reportDroppedPoint(database: SeriesDatabase): void {
     const max = this.quota?.seriesMax(database) ?? Infinity;
     if (max < Infinity && this.#seriesIn(database) >= max) this.quota?.refused(database);
   }

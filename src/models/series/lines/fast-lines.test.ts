@@ -49,7 +49,7 @@ function readFast(text: string): number {
   lines.begin(source, batch);
   const next = lines.read(0);
   assert.equal(batch.rows, next < 0 ? 0 : 1, text);
-  assert.equal(lines.takeRead(), batch.rows);
+  assert.equal(lines.takeParsedCount(), batch.rows);
   if (next < 0) assert.equal(batch.fields, 0, text);
   return next;
 }

@@ -92,7 +92,7 @@ export class FastLineParser {
   }
 
   /** Returns the number of points parsed since the previous call. */
-  takeRead(): number {
+  takeParsedCount(): number {
     const read = this.#read;
     this.#read = 0;
     return read;
@@ -140,7 +140,7 @@ export class FastLineParser {
    */
   #isInGroup(batch: BatchBuilder, shape: MeasurementShape, fieldsStart: number): boolean {
     const { current } = shape;
-    if (!shape.enter(batch.policyId, this.#seconds)) return false;
+    if (!shape.selectGroup(batch.policyId, this.#seconds)) return false;
     if (shape.current === current || shape.current?.hasAll(batch) === true) return true;
     batch.dropRow();
     return this.#readFields(batch, shape.current, fieldsStart) >= 0;

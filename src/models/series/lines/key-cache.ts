@@ -114,7 +114,7 @@ class AgingTable<M> {
   }
 
   add(key: HashedKey, series: KeyedSeries<M>): void {
-    if (!this.#young.hasRoom(key.end - key.start)) {
+    if (!this.#young.hasCapacity(key.end - key.start)) {
       this.#old = this.#young;
       this.#young = new KeyTable();
     }
@@ -142,7 +142,7 @@ class KeyTable<M> {
   readonly #measurements: M[] = [];
   #used = 0;
 
-  hasRoom(bytes: number): boolean {
+  hasCapacity(bytes: number): boolean {
     return this.#measurements.length < ENTRIES_MAX && this.#used + bytes <= KEY_BYTES_MAX;
   }
 

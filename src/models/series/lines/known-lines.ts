@@ -78,10 +78,10 @@ export class CachedLineParser {
   /** The number of cached shard groups, summed over all measurements. */
   groupCount = 0;
 
-  learn({ databaseId, series, groups }: LineParserMetadata): void {
+  loadMetadata({ databaseId, series, groups }: LineParserMetadata): void {
     for (const { measurementId, group, fields } of groups) {
       const shape = this.#shapeOf(measurementId, databaseId);
-      if (!shape.enter(group.policyId, group.from)) {
+      if (!shape.selectGroup(group.policyId, group.from)) {
         shape.add(new GroupShape(group, []));
         this.groupCount++;
       }
@@ -108,7 +108,7 @@ export class CachedLineParser {
       const next = this.#fast.read(at);
       at = next >= 0 ? next : this.#readByOtherGroups(source, at);
     }
-    source.report.read += this.#fast.takeRead();
+    source.report.read += this.#fast.takeParsedCount();
     source.report.stored += batch.rows;
     return at;
   }

@@ -28,7 +28,7 @@ async function openReader(): Promise<Reader> {
   const index = new SeriesIndex(shard.tip);
   const writer = new LineWriter({ catalog, index, max: noCardinalityLimits });
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
-  const policy = catalog.needPolicy(database);
+  const policy = catalog.requirePolicy(database);
   const read: Reader["read"] = (lines, precision = "n") => {
     const bytes = Buffer.from(lines);
     const report = new WriteReport();

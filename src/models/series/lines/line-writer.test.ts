@@ -20,7 +20,7 @@ test("LineWriter rejects new series over the limit, but accepts existing series"
     const source = {
       bytes: Buffer.from(lines),
       database,
-      policy: catalog.needPolicy(database),
+      policy: catalog.requirePolicy(database),
       precision: nanosecondPrecision,
       now: { seconds: 0, nanos: 0 },
       oldest: undefined,

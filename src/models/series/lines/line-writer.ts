@@ -133,7 +133,7 @@ export class LineWriter implements SeriesKeyResolver {
     }
     this.#slice = undefined;
     this.#tags.forget();
-    report.read += this.#fast.takeRead();
+    report.read += this.#fast.takeParsedCount();
     report.stored += batch.rows;
     this.#index.flush(tx);
     for (const [{ group, ids }, measurement] of this.#changed) {
@@ -149,7 +149,7 @@ export class LineWriter implements SeriesKeyResolver {
   }
 
   /** Exports the cached metadata for lines that this writer has already parsed. */
-  lessonOf(source: LineSource): LineParserMetadata {
+  exportMetadata(source: LineSource): LineParserMetadata {
     this.#clearStaleCaches();
     return exportParserMetadata(source, this.#keys);
   }
@@ -236,7 +236,7 @@ export class LineWriter implements SeriesKeyResolver {
     }
     const series = this.#seriesOf(slice, shape, { key: parts.key, tags });
     if (typeof series === "string") {
-      this.limits.dropped(source.database);
+      this.limits.reportDroppedPoint(source.database);
       return series;
     }
     batch.endRow({ ...time, measurementId: shape.measurement.id, seriesId: series });
@@ -256,7 +256,7 @@ export class LineWriter implements SeriesKeyResolver {
    * Returns the measurement's fields in the shard group of `second`, creating the group if needed.
    */
   #groupOf({ tx, source }: OpenSlice, shape: MeasurementShape, second: number): GroupShape {
-    if (!shape.enter(source.policy.id, second)) {
+    if (!shape.selectGroup(source.policy.id, second)) {
       const known = shardGroupAt(tx, source.policy.id, second);
       const group = known ?? createShardGroup(tx, source.policy, second);
       if (known === undefined) this.#newGroups.add(group.from);
@@ -297,7 +297,7 @@ export class LineWriter implements SeriesKeyResolver {
     const { type } = field;
     let form =
       variantInGroup(shape, group, field.raw) ??
-      measurement.formsOf(name).find((each) => each.type === type);
+      measurement.variantsOf(name).find((each) => each.type === type);
     if (form === undefined) {
       form = this.#catalog.createField(tx, measurement, { name, type });
     }
@@ -353,7 +353,7 @@ export class LineWriter implements SeriesKeyResolver {
     const { pending } = measurement;
     // During a tag value rename, the series that are being copied must not receive new points.
     const wanted = pending?.kind === "rename value" ? withRenamedValue(tags, pending) : tags;
-    const found = this.#index.look(tx, measurement.id, wanted);
+    const found = this.#index.lookUp(tx, measurement.id, wanted);
     if (typeof found === "number") return found;
     const place = { view: tx, database: source.database, measurement };
     source.report.newSeries++;
@@ -383,7 +383,7 @@ function variantInGroup(
   group: GroupShape,
   raw: string,
 ): Field | undefined {
-  const forms = measurement.formsOf(fromBinaryString(unescapeName(raw)));
+  const forms = measurement.variantsOf(fromBinaryString(unescapeName(raw)));
   return forms.find(({ id, isSet }) => isSet === true || group.ids.has(id));
 }
 

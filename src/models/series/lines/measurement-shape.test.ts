@@ -5,7 +5,7 @@ import { GroupShape, MeasurementShape } from "./measurement-shape.ts";
 
 test("MeasurementShape finds the shard group of a time among those of several policies", () => {
   const shape = new MeasurementShape(new Measurement({ id: 1, databaseId: 1, name: "m" }, {}));
-  assert.equal(shape.enter(1, 5), false);
+  assert.equal(shape.selectGroup(1, 5), false);
   for (const [policyId, from] of [
     [2, 0],
     [1, 20],
@@ -23,7 +23,7 @@ test("MeasurementShape finds the shard group of a time among those of several po
     [2, 0, 0],
   ] as const;
   for (const [policyId, second, from] of found) {
-    assert.equal(shape.enter(policyId, second), true);
+    assert.equal(shape.selectGroup(policyId, second), true);
     assert.deepEqual(shape.current?.group, { policyId, from, to: from + 10, isOld: false });
   }
   for (const [policyId, second] of [
@@ -32,6 +32,6 @@ test("MeasurementShape finds the shard group of a time among those of several po
     [2, 10],
     [3, 0],
   ] as const) {
-    assert.equal(shape.enter(policyId, second), false, `${policyId} ${second}`);
+    assert.equal(shape.selectGroup(policyId, second), false, `${policyId} ${second}`);
   }
 });

@@ -80,7 +80,7 @@ export class MeasurementShape {
   }
 
   /** Selects the cached group that contains `second`. Returns false if it is not cached. */
-  enter(policyId: number, second: number): boolean {
+  selectGroup(policyId: number, second: number): boolean {
     if (isIn(this.current, policyId, second)) return true;
     const found = this.#groups[this.#indexAfter(policyId, second) - 1];
     if (!isIn(found, policyId, second)) return false;

@@ -20,11 +20,11 @@ test("seriesKey() round-trips any names, and leaves other lines intact", async (
       assert.deepEqual([...measurementsOfLines(lines)], [measurement]);
       const { stored, message } = await writes.write({ database: "db", lines });
       assert.deepEqual([stored, message], [3, undefined]);
-      const { id = -1 } = catalog.measurement(catalog.needDatabase("db"), measurement) ?? {};
+      const { id = -1 } = catalog.measurement(catalog.requireDatabase("db"), measurement) ?? {};
       const binary = tags.map(
         ([tag, value]) => [toBinaryString(tag), toBinaryString(value)] as const,
       );
-      assert.equal(typeof index.look(shard.tip, id, binary), "number");
+      assert.equal(typeof index.lookUp(shard.tip, id, binary), "number");
     }),
     { numRuns: 500 },
   );

@@ -17,11 +17,11 @@ test("RowShapeTable.of() distinguishes rows by measurement, fields and types", (
   assert.deepEqual(numbers, [0, 0, 1, 2, 3, 0]);
 });
 
-test("RowShape.placeOf() returns the index of a field's value, or -1", () => {
+test("RowShape.indexOfField() returns the index of a field's value, or -1", () => {
   const batch = seriesBatch([{ seriesId: 1, time: 0n, fields: { 3: 1, 9: true } }]);
   const shape = new RowShapeTable().of(batch, 0);
   assert.deepEqual(
-    [3, 9, 4].map((id) => shape.placeOf(id)),
+    [3, 9, 4].map((id) => shape.indexOfField(id)),
     [0, 1, -1],
   );
 });

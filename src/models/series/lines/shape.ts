@@ -35,7 +35,7 @@ export class RowShape {
   }
 
   /** Returns the index of a field among a row's values, or -1 if the shape lacks the field. */
-  placeOf(fieldId: number): number {
+  indexOfField(fieldId: number): number {
     // If a row has a field twice, the later value wins.
     return this.fieldIds.lastIndexOf(fieldId);
   }

@@ -91,7 +91,7 @@ export class StorageMaintenance {
   }
 
   /** Schedules a flush after blocks were deleted, so that space is reclaimed even during writes. */
-  freed(): void {
+  scheduleFlush(): void {
     this.#hasFreed = true;
     this.watch();
   }
@@ -164,7 +164,7 @@ export class StorageMaintenance {
   async step<T>(operation: (tx: Transaction) => T): Promise<T> {
     const { shard, clock } = this.#options;
     if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
-    const room = shard.room();
+    const room = shard.backpressure();
     if (room !== undefined) await room;
     const result = shard.run(operation);
     const durable = shard.tipDurable();
@@ -234,7 +234,7 @@ export class StorageMaintenance {
     for (const drop of drops.upTo(oldest.sequence - 1)) {
       if (drop.seriesIds !== undefined) await this.#removeSeries(drop, drop.seriesIds);
       await this.freeingStep((tx) => drops.remove(tx, drop));
-      this.freed();
+      this.scheduleFlush();
     }
   }
 

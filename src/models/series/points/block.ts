@@ -86,7 +86,7 @@ export function encodePoint(head: Head, row: number): Uint8Array | undefined {
   for (const number of [1, 0, 0, ids.length]) directory.integer(number);
   let before = 0;
   for (const id of ids) {
-    const place = shape.placeOf(id);
+    const place = shape.indexOfField(id);
     const type = shape.typeAt(place);
     const value = head.value(head.valueOf(row, place));
     // Unsafe integers are stored elsewhere, and are NaN here.
@@ -171,9 +171,9 @@ export class BlockSource implements PointSource {
     this.firstOffset = place.first;
     const reader = new SeriesReader(bytes);
     if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a block is not 1");
-    this.count = reader.count(1, BLOCK_POINTS_MAX);
-    this.lastOffset = place.first + reader.count(0, DISTANCE_MAX);
-    const timesLength = reader.count(0, reader.left);
+    this.count = reader.integerInRange(1, BLOCK_POINTS_MAX);
+    this.lastOffset = place.first + reader.integerInRange(0, DISTANCE_MAX);
+    const timesLength = reader.integerInRange(0, reader.left);
     this.#entries = readEntries(reader, this.count);
     this.#timesAt = reader.at;
     this.#timesEnd = reader.at + timesLength;
@@ -247,15 +247,15 @@ function evenOffsets(first: number, last: number, count: number): Float64Array {
 
 function readEntries(reader: SeriesReader, points: number): readonly ColumnEntry[] {
   const entries: ColumnEntry[] = [];
-  const columns = reader.count(0, reader.left);
+  const columns = reader.integerInRange(0, reader.left);
   let fieldId = 0;
   for (let i = 0; i < columns; i++) {
-    fieldId += reader.count(i === 0 ? 0 : 1, 0xffff);
+    fieldId += reader.integerInRange(i === 0 ? 0 : 1, 0xffff);
     const kind = reader.u8();
     const type = (kind & columnKinds.type) as FieldType;
     if (!isFieldType(type)) throw corruptPointsError("no such type");
-    const length = reader.count(0, reader.left);
-    const count = (kind & columnKinds.sparse) === 0 ? points : reader.count(1, points);
+    const length = reader.integerInRange(0, reader.left);
+    const count = (kind & columnKinds.sparse) === 0 ? points : reader.integerInRange(1, points);
     const summary = readColumnSummary(reader, { kind, count });
     entries.push({ fieldId, type, kind, count, summary, start: 0, length });
   }

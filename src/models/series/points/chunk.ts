@@ -129,10 +129,10 @@ function writeValues(
 export function decodeChunk(bytes: Uint8Array): WriteBatch {
   const reader = new SeriesReader(bytes);
   if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a chunk is not 1");
-  const policyId = reader.count(0, U32_MAX);
-  const windowHours = reader.count(1, WINDOW_HOURS_MAX);
-  const rows = reader.count(0, reader.left / ROW_BYTES_MIN);
-  const values = reader.count(0, reader.left);
+  const policyId = reader.integerInRange(0, U32_MAX);
+  const windowHours = reader.integerInRange(1, WINDOW_HOURS_MAX);
+  const rows = reader.integerInRange(0, reader.left / ROW_BYTES_MIN);
+  const values = reader.integerInRange(0, reader.left);
   const shapes = readShapes(reader);
   const batch = new DecodedBatch({ policyId, windowHours, rows, values });
   readRows(reader, batch, shapes);
@@ -144,7 +144,7 @@ export function decodeChunk(bytes: Uint8Array): WriteBatch {
 export function policyOfChunk(bytes: Uint8Array): number {
   const reader = new SeriesReader(bytes);
   if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a chunk is not 1");
-  return reader.count(0, U32_MAX);
+  return reader.integerInRange(0, U32_MAX);
 }
 
 class DecodedBatch implements WriteBatch {
@@ -184,13 +184,13 @@ class DecodedBatch implements WriteBatch {
 }
 
 function readShapes(reader: SeriesReader): readonly RowShapeFields[] {
-  return Array.from({ length: reader.count(0, reader.left) }, () => {
-    const measurementId = reader.count(0, U32_MAX);
-    const size = reader.count(0, reader.left / 2);
+  return Array.from({ length: reader.integerInRange(0, reader.left) }, () => {
+    const measurementId = reader.integerInRange(0, U32_MAX);
+    const size = reader.integerInRange(0, reader.left / 2);
     const fieldIds = new Uint16Array(size);
     const types = new Uint8Array(size);
     for (let i = 0; i < size; i++) {
-      fieldIds[i] = reader.count(0, 0xffff);
+      fieldIds[i] = reader.integerInRange(0, 0xffff);
       const type = reader.u8();
       if (!isFieldType(type)) throw corruptPointsError("no such type");
       types[i] = type;
@@ -211,11 +211,11 @@ function readRows(
   let at = 0;
   for (let row = 0; row < batch.rows; row++) {
     const flags = reader.u8();
-    series += reader.count(-series, U32_MAX - series);
-    if ((flags & SAME_SHAPE) === 0) shapeNumber = reader.count(0, shapes.length - 1);
+    series += reader.integerInRange(-series, U32_MAX - series);
+    if ((flags & SAME_SHAPE) === 0) shapeNumber = reader.integerInRange(0, shapes.length - 1);
     if ((flags & SAME_TIME) === 0) {
-      second += reader.count(-SECONDS_MAX - second, SECONDS_MAX - second);
-      nano = reader.count(0, 999_999_999);
+      second += reader.integerInRange(-SECONDS_MAX - second, SECONDS_MAX - second);
+      nano = reader.integerInRange(0, 999_999_999);
     }
     const shape = shapes[shapeNumber];
     if (shape === undefined || at + shape.types.length > batch.values.length) {
@@ -245,7 +245,7 @@ function readValues(
     let value: number;
     if (type === fieldType.float) value = reader.double();
     else if (type === fieldType.string) value = batch.texts.push(reader.text()) - 1;
-    else if (type === fieldType.boolean) value = reader.count(0, 1);
+    else if (type === fieldType.boolean) value = reader.integerInRange(0, 1);
     else {
       value = reader.integer();
       if (type === fieldType.unsigned && !(value >= 0)) {

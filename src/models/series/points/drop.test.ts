@@ -24,12 +24,12 @@ test("a drop applies only to heads up to its own, also after reloading", async (
     drops.put(tx, { head: 1, policyIds: [9], startHour: undefined, seriesIds: undefined });
   });
   const early = headOf(5);
-  assert.ok(!drops.durableWindow(early.head, early.window));
+  assert.ok(!drops.isWindowDurablyDropped(early.head, early.window));
   await shard.tipDurable();
   const again = new DropMarkers();
   again.load(shard.tip);
   for (const each of [drops, again]) {
-    assert.ok(each.durableWindow(early.head, early.window));
+    assert.ok(each.isWindowDurablyDropped(early.head, early.window));
     const late = headOf(6);
     assert.ok(!each.window(late.head, late.window));
     assert.ok(each.series(headOf(3).head, 9));

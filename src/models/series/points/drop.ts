@@ -87,7 +87,7 @@ export class DropMarkers implements DroppedPointsFilter {
   }
 
   /** Returns whether a durable marker covers the head's window. */
-  durableWindow(head: Head, window: HeadWindow): boolean {
+  isWindowDurablyDropped(head: Head, window: HeadWindow): boolean {
     return this.#some(head, (drop) => drop.isDurable && coversWindow(drop, window));
   }
 
@@ -140,18 +140,18 @@ export function encodeDrop(drop: Omit<DropMarker, "number">): Uint8Array {
 export function decodeDrop(number: number, bytes: Uint8Array): DropMarker {
   const reader = new SeriesReader(bytes);
   if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a drop is not 1");
-  const head = reader.count(0, U32_MAX);
-  const policies = reader.count(0, reader.left);
-  const policyIds = Array.from({ length: policies }, () => reader.count(0, U32_MAX));
+  const head = reader.integerInRange(0, U32_MAX);
+  const policies = reader.integerInRange(0, reader.left);
+  const policyIds = Array.from({ length: policies }, () => reader.integerInRange(0, U32_MAX));
   const kind = reader.u8();
   const common = { number, head, policyIds, startHour: undefined, seriesIds: undefined };
   if (kind === POLICIES) return common;
-  if (kind === WINDOW) return { ...common, startHour: reader.count(-HOUR_MAX, HOUR_MAX) };
+  if (kind === WINDOW) return { ...common, startHour: reader.integerInRange(-HOUR_MAX, HOUR_MAX) };
   if (kind !== SERIES) throw corruptPointsError(`unknown kind ${kind} of drop`);
-  const seriesIds = new Uint32Array(reader.count(0, reader.left));
+  const seriesIds = new Uint32Array(reader.integerInRange(0, reader.left));
   let before = 0;
   for (let i = 0; i < seriesIds.length; i++) {
-    seriesIds[i] = before += reader.count(0, U32_MAX - before);
+    seriesIds[i] = before += reader.integerInRange(0, U32_MAX - before);
   }
   return { ...common, seriesIds };
 }

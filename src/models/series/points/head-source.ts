@@ -72,7 +72,7 @@ export class HeadSource implements PointSource {
     const head = this.#head;
     const shape = this.#shape;
     if (shape !== undefined) {
-      const place = shape.placeOf(fieldId);
+      const place = shape.indexOfField(fieldId);
       if (place < 0) return undefined;
       const column = this.#plainColumn(place, shape.typeAt(place));
       if (column !== undefined) return column;
@@ -86,7 +86,7 @@ export class HeadSource implements PointSource {
       const row = this.#rows[i] as number;
       const ofRow = head.shapeOf(row);
       if (ofRow !== last) {
-        place = ofRow.placeOf(fieldId);
+        place = ofRow.indexOfField(fieldId);
         if (place >= 0 && ofRow.types[place] !== type) place = -1;
         last = ofRow;
       }
@@ -117,7 +117,7 @@ export class HeadSource implements PointSource {
     let place = -1;
     for (const row of this.#rows) {
       const shape = this.#head.shapeOf(row);
-      if (shape !== last) place = shape.placeOf(fieldId);
+      if (shape !== last) place = shape.indexOfField(fieldId);
       last = shape;
       if (place < 0 || row < newest) continue;
       newest = row;

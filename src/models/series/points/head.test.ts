@@ -21,7 +21,7 @@ test("Head.rowsOf() returns a series' rows in arrival order, up to a given row",
   assert.deepEqual(rowsOf(head, 3), []);
 });
 
-test("Head.takeBack() restores the previous state", () => {
+test("Head.undoAppend() restores the previous state", () => {
   const head = new Head(1);
   head.append(seriesBatch([{ seriesId: 1, time: 0n, fields: { 1: "kept" } }]));
   const mark = head.mark();
@@ -30,7 +30,7 @@ test("Head.takeBack() restores the previous state", () => {
     { seriesId: 2, time: 1n, fields: { 1: "gone" } },
   ]);
   head.append(batch);
-  head.takeBack(batch, mark);
+  head.undoAppend(batch, mark);
   assert.deepEqual([rowsOf(head, 1), rowsOf(head, 2)], [[0], []]);
   head.append(seriesBatch([{ seriesId: 2, time: 2n, fields: { 1: "new" } }]));
   assert.deepEqual([rowsOf(head, 1), rowsOf(head, 2)], [[0], [1]]);

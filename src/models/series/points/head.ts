@@ -143,13 +143,13 @@ export class Head {
     return shapes;
   }
 
-  /** Captures the current state so that takeBack() can restore it. */
+  /** Captures the current state so that undoAppend() can restore it. */
   mark(): HeadMark {
     return { values: this.#valueCount, texts: this.#texts.length, textBytes: this.#textBytes };
   }
 
   /** Undoes the most recent append() of `batch`. `mark` must have been taken just before it. */
-  takeBack(batch: WriteBatch, mark: HeadMark): void {
+  undoAppend(batch: WriteBatch, mark: HeadMark): void {
     assert(this.#rowCount - batch.rows >= this.durableRows, "Durable points must not be undone");
     this.#valueCount = mark.values;
     this.#texts.length = mark.texts;

@@ -15,7 +15,7 @@ test("HeadList freezes a head that is large and refuses writes when too many wai
   const write = () => shard.run((tx) => heads.write(tx, batch));
   for (let i = 0; i < 5; i++) write();
   assert.equal(frozen, 4);
-  const room = heads.room();
+  const room = heads.backpressure();
   assert.ok(room !== undefined);
   assert.throws(write, hasCode("OVERLOADED"));
   heads.forget(heads.oldestFrozen as (typeof heads.all)[0]);

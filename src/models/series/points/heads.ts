@@ -64,7 +64,7 @@ export class HeadList {
   /**
    * Applies backpressure: returns a promise to await if too many heads are waiting to be sealed.
    */
-  room(): Promise<void> | undefined {
+  backpressure(): Promise<void> | undefined {
     if (this.#all.length - 1 < FROZEN_BACKPRESSURE) return undefined;
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
@@ -108,7 +108,7 @@ export class HeadList {
     const mark = head.mark();
     const shapes = head.append(batch);
     const end = head.rowCount;
-    tx.onUndone(() => head.takeBack(batch, mark));
+    tx.onUndone(() => head.undoAppend(batch, mark));
     tx.put(this.#nextKey(head), encodeChunk(this.#writer, batch, shapes));
     tx.onDurable(() => {
       head.durableRows = end;

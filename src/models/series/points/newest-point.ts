@@ -40,8 +40,8 @@ export function readNewestPoint(
   const bytes = view.get(newestKey(at, seriesId));
   if (bytes === undefined) return undefined;
   const reader = new SeriesReader(bytes);
-  const sequence = reader.count(0, U32_MAX);
-  const first = reader.count(0, OFFSET_END);
+  const sequence = reader.integerInRange(0, U32_MAX);
+  const first = reader.integerInRange(0, OFFSET_END);
   return new BlockSource(bytes.subarray(reader.at), { sequence, first });
 }
 

@@ -163,9 +163,9 @@ export class HeadSealer {
   }
 
   #skipTo(place: SeriesReader): void {
-    const policyId = place.count(0, U32_MAX);
-    const startHour = place.count(HOUR_MIN, HOUR_MAX);
-    const seriesId = place.count(-1, U32_MAX);
+    const policyId = place.integerInRange(0, U32_MAX);
+    const startHour = place.integerInRange(HOUR_MIN, HOUR_MAX);
+    const seriesId = place.integerInRange(-1, U32_MAX);
     const at = this.#windows.findIndex((window) => {
       return (window.policyId - policyId || window.startHour - startHour) >= 0;
     });
@@ -176,7 +176,10 @@ export class HeadSealer {
     const next = this.#series.findIndex((id) => id > seriesId);
     this.#done = next === -1 ? this.#series.length : next;
     if (place.left === 0) return;
-    this.#begun = { seriesId: place.count(0, U32_MAX), rows: place.count(1, U32_MAX) };
+    this.#begun = {
+      seriesId: place.integerInRange(0, U32_MAX),
+      rows: place.integerInRange(1, U32_MAX),
+    };
   }
 }
 
@@ -209,6 +212,6 @@ export function readSealWatermark(view: ReadView): SealWatermark {
   const bytes = view.get(sealedKey);
   if (bytes === undefined) return { nextHead: 1, record: 0 };
   const reader = new SeriesReader(bytes);
-  const nextHead = reader.count(1, U32_MAX);
-  return { nextHead, record: reader.left === 0 ? 0 : reader.count(0, keyU48Max) };
+  const nextHead = reader.integerInRange(1, U32_MAX);
+  return { nextHead, record: reader.left === 0 ? 0 : reader.integerInRange(0, keyU48Max) };
 }

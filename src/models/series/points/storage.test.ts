@@ -52,8 +52,9 @@ test("SeriesStorage asks writers to wait while heads wait to be sealed", async (
   const { shard, clock } = await openTestShard();
   const storage = new SeriesStorage({ shard, clock, onError: assert.ifError, headBytesMax: 1 });
   for (let i = 0; i < 4; i++) shard.run((tx) => storage.write(tx, batch));
-  assert.notEqual(storage.room(), undefined);
-  for (let room = storage.room(); room !== undefined; room = storage.room()) await room;
+  assert.notEqual(storage.backpressure(), undefined);
+  for (let room = storage.backpressure(); room !== undefined; room = storage.backpressure())
+    await room;
   shard.run((tx) => storage.write(tx, batch));
   await storage.close();
   await shard.close();

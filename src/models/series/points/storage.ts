@@ -105,8 +105,8 @@ export class SeriesStorage implements DerivedState {
   }
 
   /** Applies backpressure: returns a promise to await before writing if sealing cannot keep up. */
-  room(): Promise<void> | undefined {
-    return this.#heads.room();
+  backpressure(): Promise<void> | undefined {
+    return this.#heads.backpressure();
   }
 
   /**
@@ -198,7 +198,7 @@ export class SeriesStorage implements DerivedState {
         const { startHour } = window;
         const at = { policyId: window.policyId, startHour };
         if (policyId !== undefined && policyId !== at.policyId) continue;
-        if (known.has(windowKey(at)) || this.#drops.durableWindow(head, window)) continue;
+        if (known.has(windowKey(at)) || this.#drops.isWindowDurablyDropped(head, window)) continue;
         known.add(windowKey(at));
         windows.push({ ...at, stats: emptyWindowStats });
       }
@@ -256,7 +256,7 @@ export class SeriesStorage implements DerivedState {
         }
         removed += deleter.removed;
       }
-      if (removed > 0 || what.fieldIds !== undefined) this.#background.freed();
+      if (removed > 0 || what.fieldIds !== undefined) this.#background.scheduleFlush();
       return removed;
     });
   }

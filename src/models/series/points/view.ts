@@ -86,7 +86,9 @@ export class StorageView implements SeriesView {
     this.#stored = stored;
     this.#snapshot = snapshot;
     this.#heads = heads.map((head) => {
-      const windows = [...head.windows()].filter((each) => !drops.durableWindow(head, each));
+      const windows = [...head.windows()].filter(
+        (each) => !drops.isWindowDurablyDropped(head, each),
+      );
       return { head, rows: head.durableRows, windows };
     });
   }

@@ -83,7 +83,7 @@ export class WindowCache {
 function decode(bytes: Uint8Array): WindowStats {
   const reader = new SeriesReader(bytes);
   if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a window is not 1");
-  const next = (): number => reader.count(0, Number.MAX_SAFE_INTEGER);
+  const next = (): number => reader.integerInRange(0, Number.MAX_SAFE_INTEGER);
   return {
     points: next(),
     blocks: next(),

@@ -47,7 +47,7 @@ export interface CellSpace {
    * Returns a function that bounds a cell's distance from the origin, in the origin's unit. Returns
    * undefined if this space does not support that kind of origin.
    */
-  reachFrom(origin: DistanceOrigin): ((cell: CellId) => DistanceBounds) | undefined;
+  distanceBoundsFrom(origin: DistanceOrigin): ((cell: CellId) => DistanceBounds) | undefined;
 }
 
 /**

@@ -67,7 +67,7 @@ export function geoFieldOf(value: GeoValue | undefined, name: string): GeoValue 
   let found: RawValue | undefined;
   for (const elements = value.elements(); elements.next(); countWork(1)) {
     const mayBe = elements.nameEnd - elements.nameAt >= name.length;
-    if (mayBe && elements.name === name) found = elements.keep();
+    if (mayBe && elements.name === name) found = elements.toRawValue();
   }
   return found && geoValueOf(found);
 }

@@ -18,7 +18,9 @@ test("the distance bounds of a point's cell contain its distance, for any coordi
   for (const interval of intervals) {
     const space = new PlaneCells(interval);
     const [cell = 0n] = space.cellsOf([3, 4]);
-    const { least, most } = space.reachFrom({ kind: "plane", center: { x: 0, y: 0 } })(cell);
+    const { least, most } = space.distanceBoundsFrom({ kind: "plane", center: { x: 0, y: 0 } })(
+      cell,
+    );
     assert.ok(least <= 5 && most >= 5 && Number.isFinite(most), JSON.stringify(interval));
   }
 });

@@ -71,7 +71,7 @@ export class PlaneCells implements CellSpace {
     return coverRegion({ bound: this.roots, overlap }, { maxCells: QUERY_CELLS });
   }
 
-  reachFrom(origin: DistanceOrigin): (cell: CellId) => DistanceBounds {
+  distanceBoundsFrom(origin: DistanceOrigin): (cell: CellId) => DistanceBounds {
     const [root] = this.roots;
     return (id) => {
       if (id === root) return { least: 0, most: Number.POSITIVE_INFINITY };

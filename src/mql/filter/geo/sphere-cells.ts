@@ -98,7 +98,7 @@ export class SphereCells implements CellSpace {
     return region === undefined ? this.roots : coverRegion(region, { maxCells: QUERY_CELLS });
   }
 
-  reachFrom(origin: DistanceOrigin): ((cell: CellId) => DistanceBounds) | undefined {
+  distanceBoundsFrom(origin: DistanceOrigin): ((cell: CellId) => DistanceBounds) | undefined {
     if (origin.kind === "plane") return undefined;
     return (id) => {
       const { center, radius } = capOf(id);

@@ -107,7 +107,7 @@ interface Part extends RawValue {
 function partsOf({ bytes, at }: RawValue): readonly Part[] {
   const parts: Part[] = [];
   const elements = new ElementCursor(bytes, at);
-  while (elements.next()) parts.push({ ...elements.keep(), name: elements.name });
+  while (elements.next()) parts.push({ ...elements.toRawValue(), name: elements.name });
   return parts;
 }
 

@@ -140,10 +140,10 @@ function isFound(texts: readonly IndexedText[], query: TextQuery): boolean {
   if (!hasWanted || phrases.length + unwantedPhrases.length === 0) return hasWanted;
   const plain = texts.map(({ text, language }) => {
     const rules = TermExtractor.of(language, sensitivity);
-    return { rules, text: rules.plainText(text) };
+    return { rules, text: rules.normalize(text) };
   });
   const isThere = (phrase: string): boolean => {
-    return plain.some(({ rules, text }) => text.includes(rules.plainText(phrase)));
+    return plain.some(({ rules, text }) => text.includes(rules.normalize(phrase)));
   };
   return phrases.every(isThere) && !unwantedPhrases.some(isThere);
 }

@@ -112,7 +112,7 @@ export class TermExtractor {
   }
 
   /** Normalizes case and diacritics for phrase matching. */
-  plainText(text: string): string {
+  normalize(text: string): string {
     return this.#unaccented(this.#sensitivity.isCaseSensitive ? text : this.#lowerCase(text));
   }
 

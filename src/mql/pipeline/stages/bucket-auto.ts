@@ -116,7 +116,7 @@ function* bucketed(
   const read = (document: MqlDocument): BsonValue => {
     const value = groupBy.evaluate(document, variablesOf(context)) ?? null;
     if (rule.granularity !== undefined) checkNumber(value);
-    inputs.slots.look(document);
+    inputs.slots.load(document);
     fields.readInputs(document, inputs);
     return value;
   };

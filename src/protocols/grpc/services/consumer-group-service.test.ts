@@ -53,7 +53,7 @@ test("CommitOffset and SeekGroup move the group to the requested position", asyn
   const { caller, events } = await serveFakeEvents(t);
   const group = { group_id: "g", topic: "orders" };
   await caller.call(service, "CommitOffset", { ...group, partition_id: 2, offset: 9 });
-  assert.deepEqual(events.asked["seekGroup"], { partition: 2, position: { offset: 9 } });
+  assert.deepEqual(events.lastOptions["seekGroup"], { partition: 2, position: { offset: 9 } });
   const seeks: readonly (readonly [object, object])[] = [
     [{ offset: -1 }, { position: "latest" }],
     [{ offset: 0 }, { position: { offset: 0 } }],
@@ -65,7 +65,7 @@ test("CommitOffset and SeekGroup move the group to the requested position", asyn
   ];
   for (const [request, asked] of seeks) {
     await caller.call(service, "SeekGroup", { ...group, ...request });
-    assert.deepEqual(events.asked["seekGroup"], asked);
+    assert.deepEqual(events.lastOptions["seekGroup"], asked);
   }
   for (const position of [{}, { offset: 1, due_ts: 1 }]) {
     const wrong = caller.call(service, "SeekGroup", { ...group, ...position });

@@ -201,7 +201,7 @@ async function selectedKey(caller: DataCallContext, args: OperationArguments): P
   const access = caller.account?.access;
   if (access === undefined || access.isUnrestricted) return api.key(bytes, selector);
   const key = keyFromBytes(bytesOf(bytes));
-  const within = access.readableAround(key);
+  const within = access.readableRangeAround(key);
   const { begin, end, reverse } = scanRangeForSelector({ key, selector, within });
   const [found] = await api.range({
     ...(begin === undefined ? {} : { begin: keyToBytes(begin) }),

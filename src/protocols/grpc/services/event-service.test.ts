@@ -114,11 +114,11 @@ test("Replay streams events; an absent partition is all of them, 0 is partition 
   all.on("data", (message: { replay_offset: number }) => offsets.push(message.replay_offset));
   await once(all, "end");
   assert.deepEqual(offsets, [...Array(100).keys()]);
-  assert.deepEqual(events.asked["replay"], { topic: "t", count: 50, speed: 2 });
+  assert.deepEqual(events.lastOptions["replay"], { topic: "t", count: 50, speed: 2 });
   const one = caller.read("EventService", "Replay", { topic: "u", partition_id: 0, start_ts: 3 });
   one.resume();
   await once(one, "end");
-  assert.deepEqual(events.asked["replay"], { topic: "u", partition: 0, from: 3 });
+  assert.deepEqual(events.lastOptions["replay"], { topic: "u", partition: 0, from: 3 });
 });
 
 test("Cancel and Reschedule select by exactly the fields that were sent", async (t) => {
@@ -129,12 +129,15 @@ test("Cancel and Reschedule select by exactly the fields that were sent", async 
   assert.deepEqual([cancelled["cancelled_count"], cancelled["pending_count"]], [1, 1]);
   const byPrefix = { topic: "t", prefix: "", schedule_ts: 9 };
   await caller.call("EventService", "Reschedule", byPrefix);
-  assert.deepEqual(events.asked["reschedule"], { selector: { topic: "t", prefix: "" }, at: 9 });
+  assert.deepEqual(events.lastOptions["reschedule"], {
+    selector: { topic: "t", prefix: "" },
+    at: 9,
+  });
   const byMeta = { topic: "t", meta: { a: "b" }, schedule_ts: 9 };
   const moved = await caller.call("EventService", "Reschedule", byMeta);
   assert.equal(moved["rescheduled_count"], 1);
   const selector = { topic: "t", meta: { a: "b" } };
-  assert.deepEqual(events.asked["reschedule"], { selector, at: 9 });
+  assert.deepEqual(events.lastOptions["reschedule"], { selector, at: 9 });
 });
 
 test("ListPending returns a page, and GetEvent returns an event or NOT_FOUND", async (t) => {
@@ -143,7 +146,7 @@ test("ListPending returns a page, and GetEvent returns an event or NOT_FOUND", a
   const query = { topic: "t", from_ts: 1, to_ts: 9, limit: 7, page_token: "more" };
   const page = await caller.call("EventService", "ListPending", query);
   assert.equal(page["next_page_token"], "more");
-  assert.deepEqual(events.asked["listPending"], {
+  assert.deepEqual(events.lastOptions["listPending"], {
     topic: "t",
     from: 1,
     to: 9,

@@ -50,7 +50,7 @@ function allowed(
   if (access?.isUnrestricted === false) {
     const use = { key: toBinaryString(name), reads: false, writes: false };
     const mayUse =
-      access.mayEnter(toBinaryString(namespace)) && (kind === "map" || access.mayUse(use));
+      access.mayUseNamespace(toBinaryString(namespace)) && (kind === "map" || access.mayUse(use));
     if (!mayUse) return undefined;
   }
   return [kind, namespace, name];

@@ -58,7 +58,7 @@ type InnerCall = Parameters<ServerInterceptor>[1];
 /** The session that holds a call's open transaction. */
 interface TransactionHolder {
   readonly transaction: InteractiveTransaction | undefined;
-  belongsTo(owner: string): void;
+  setOwner(owner: string): void;
 }
 
 /**
@@ -71,7 +71,7 @@ export function attachTransactionHolder(metadata: Metadata, holder: TransactionH
   const call = byMetadata.get(metadata);
   if (call === undefined) return;
   call.holder = holder;
-  holder.belongsTo(`client ${call.id} of gRPC at ${call.remoteAddress}`);
+  holder.setOwner(`client ${call.id} of gRPC at ${call.remoteAddress}`);
 }
 
 /** Returns an interceptor that registers each call as a client. */

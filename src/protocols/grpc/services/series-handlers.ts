@@ -119,7 +119,7 @@ async function* queryParts(
     signal,
     isReadOnly: false,
     chunkRows: RESULT_CHUNK_ROWS,
-    asker: access.askerOf(caller, call.getPeer()),
+    asker: access.queryCallerOf(caller, call.getPeer()),
   });
   for await (const event of events) yield queryEventMessage(event);
   return undefined;

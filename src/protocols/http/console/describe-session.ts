@@ -111,11 +111,11 @@ function grantsOf(account: Account | undefined): readonly string[] {
 
 function usableNamespaces({ access }: Account, { namespaces }: HttpBackend): readonly string[] {
   const home = homeNamespace(access);
-  const usable = new Set(access.mayEnter(toBinaryString(home)) ? [home] : []);
+  const usable = new Set(access.mayUseNamespace(toBinaryString(home)) ? [home] : []);
   let looked = 0;
   for (const name of namespaces?.() ?? []) {
     if (usable.size === NAMESPACES_MAX || ++looked > NAMESPACES_SCANNED_MAX) break;
-    if (access.mayEnter(toBinaryString(name))) usable.add(name);
+    if (access.mayUseNamespace(toBinaryString(name))) usable.add(name);
   }
   return [...usable].sort();
 }

@@ -79,12 +79,12 @@ test("a cookie is valid for the server's origin even if a proxy rewrites Host", 
     [{ "cronos-console": "1", origin: foreign }, "POST", 401],
   ];
   for (const [headers, method, status] of cases) {
-    const answer = await page.beside(headers).query("CREATE DATABASE db", method);
+    const answer = await page.openTab(headers).query("CREATE DATABASE db", method);
     assert.equal(answer.status, status, `${method} ${JSON.stringify(headers)}`);
   }
-  assert.equal(await page.beside({ origin }).status("POST /api/v1/retention"), 200);
-  assert.equal(await page.beside({ origin: app }).status("GET /api/v1/topics"), 401);
-  assert.equal((await page.beside({ origin: app }).logIn("default", "secret")).status, 403);
+  assert.equal(await page.openTab({ origin }).status("POST /api/v1/retention"), 200);
+  assert.equal(await page.openTab({ origin: app }).status("GET /api/v1/topics"), 401);
+  assert.equal((await page.openTab({ origin: app }).logIn("default", "secret")).status, 403);
 });
 
 test("--console read-only blocks writes from web pages but not from other clients", async (t) => {

@@ -34,7 +34,7 @@ export async function streamDocuments(
   found: DocumentCursor,
   form: DocumentFormat,
 ): Promise<RouteResult> {
-  const cursor = place.documents.withTurns(place.context, found);
+  const cursor = place.documents.yieldingCursor(place.context, found);
   const next = async (): Promise<readonly Buffer[]> => {
     return place.settled(cursor.next(STEP_DOCUMENTS, STEP_BYTES));
   };

@@ -97,7 +97,7 @@ export class ScopedDocuments {
   }
 
   /** Waits for backpressure to clear, runs `write`, and returns its result once it is durable. */
-  async written<T>(write: () => MaybePromise<T>): Promise<T> {
+  async writeDurably<T>(write: () => MaybePromise<T>): Promise<T> {
     await this.context.room();
     // Wait even if the write throws, because the error may reveal data that is not durable yet.
     return this.settled(new Promise<T>((resolve) => resolve(write())));

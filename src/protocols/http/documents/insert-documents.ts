@@ -45,7 +45,7 @@ export async function insertOne(
 ): Promise<BsonValue> {
   const documents = [encodeDocument(parseExtendedDocument(decodeUserText(body, "Body"), inBody))];
   const request = { bucket, documents, isAtomic: true };
-  const { ids } = await place.written(() => place.documents.insert(place.context, request));
+  const { ids } = await place.writeDurably(() => place.documents.insert(place.context, request));
   return ids[0] ?? null;
 }
 
@@ -68,7 +68,7 @@ export async function insertArray(
   const documents: Buffer[] = [];
   for (const [index, { start, end }] of items.entries()) {
     documents.push(parseItem(body, { start, end }, `Body, item ${index + 1},`));
-    await inserting.turn(end - start);
+    await inserting.yieldIfNeeded(end - start);
   }
   const ids: BsonValue[] = documents.map(() => null);
   inserting.onInserted = (index, id) => (ids[index] = id);
@@ -159,7 +159,7 @@ class BatchInserter {
   }
 
   /** Counts parsed bytes, and yields to the event loop once they reach `STEP_BYTES`. */
-  async turn(bytes: number): Promise<void> {
+  async yieldIfNeeded(bytes: number): Promise<void> {
     this.#bytes += bytes;
     if (this.#bytes < STEP_BYTES) return;
     this.#bytes = 0;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { RequestFields } from "./request-fields.ts";
 
 const names = ["filter", "limit", "hint", "multi", "list"];
-const bodyOf = (text: string): RequestFields => RequestFields.ofBody(Buffer.from(text), names);
+const bodyOf = (text: string): RequestFields => RequestFields.fromBody(Buffer.from(text), names);
 
 test("RequestFields returns typed values from a body", () => {
   const fields = bodyOf('{"filter":{"a":1},"limit":5.0,"hint":"a_1","multi":true,"list":[1]}');
@@ -22,7 +22,11 @@ test("RequestFields names the field, the value and what was expected", () => {
     ['{"limit":"5"}', (fields) => fields.count("limit"), /body\.limit "5": expected a whole/],
     ['{"limit":1.5}', (fields) => fields.count("limit"), /body\.limit 1\.5/],
     ['{"multi":1}', (fields) => fields.flag("multi"), /expected true or false/],
-    ["{}", (fields) => fields.needed("hint", fields.text("hint")), /body\.hint: expected a value/],
+    [
+      "{}",
+      (fields) => fields.required("hint", fields.text("hint")),
+      /body\.hint: expected a value/,
+    ],
   ];
   for (const [text, read, expected] of cases) {
     const fields = bodyOf(text);
@@ -34,7 +38,7 @@ test("RequestFields names the field, the value and what was expected", () => {
 
 test("RequestFields parses JSON in a URL and leaves plain strings unchanged", () => {
   const json = new Set(["filter", "hint"]);
-  const fields = RequestFields.ofQuery({ filter: '{"a":5.0}', hint: "a_1", limit: 5 }, json);
+  const fields = RequestFields.fromQuery({ filter: '{"a":5.0}', hint: "a_1", limit: 5 }, json);
   assert.equal(fields.document("filter")?.size, 1);
   assert.equal(fields.text("hint"), "a_1");
   assert.equal(fields.count("limit"), 5);

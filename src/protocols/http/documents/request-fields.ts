@@ -40,7 +40,7 @@ export class RequestFields {
    * Reads the query parameters of a URL. A parameter named in `json` is parsed as extended JSON if
    * it starts with a brace or bracket.
    */
-  static ofQuery(query: object, json: ReadonlySet<string>): RequestFields {
+  static fromQuery(query: object, json: ReadonlySet<string>): RequestFields {
     const fields = new Map<string, BsonValue>();
     for (const [name, value] of Object.entries(query) as [string, BsonValue][]) {
       const isJson = json.has(name) && typeof value === "string" && /^\s*[{[]/.test(value);
@@ -51,7 +51,7 @@ export class RequestFields {
   }
 
   /** Parses a body, and rejects fields that are not in `known`. An empty body has no fields. */
-  static ofBody(body: Buffer, known: readonly string[]): RequestFields {
+  static fromBody(body: Buffer, known: readonly string[]): RequestFields {
     if (body.length === 0) return new RequestFields("body", new Map());
     const text = decodeUserText(body, "Body");
     const fields = parseExtendedDocument(text, { what: "Body", isQuery: true });
@@ -106,7 +106,7 @@ export class RequestFields {
   }
 
   /** Returns `value`, or throws INVALID_ARGUMENT if the required field is missing. */
-  needed<T>(name: string, value: T | undefined): T {
+  required<T>(name: string, value: T | undefined): T {
     if (value !== undefined) return value;
     throw invalidField(`${this.#location}.${name}`, undefined, "a value, it is required");
   }

@@ -51,7 +51,9 @@ test("any protobuf becomes valid lines or is refused", () => {
         bytes,
         encodeBytesField(1, encodeBytesField(2, encodeBytesField(2, metric))),
       ]) {
-        checkLines(new OtlpLineConverter(protobufEncoding, new DroppedSampleCounter()).of(body));
+        checkLines(
+          new OtlpLineConverter(protobufEncoding, new DroppedSampleCounter()).convert(body),
+        );
       }
       const series = Buffer.concat([bytes, encodeBytesField(2, "")]);
       checkLines(samplesToLineProtocol(encodeBytesField(1, series), 1, new DroppedSampleCounter()));
@@ -77,7 +79,7 @@ test("any JSON in a data point becomes a valid line or is refused", () => {
       const metrics = [{ name: "m", [data]: { dataPoints: [{ timeUnixNano: 1, ...point }] } }];
       const body = JSON.stringify({ resourceMetrics: [{ scopeMetrics: [{ metrics }] }] });
       checkLines(
-        new OtlpLineConverter(jsonEncoding, new DroppedSampleCounter()).of(Buffer.from(body)),
+        new OtlpLineConverter(jsonEncoding, new DroppedSampleCounter()).convert(Buffer.from(body)),
       );
     }),
     { numRuns: 400 },

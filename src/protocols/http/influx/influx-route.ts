@@ -26,7 +26,7 @@ export const INFLUX_BODY_BYTES_MAX = 25_000_000;
 export interface InfluxBackend extends DroppedSampleListener {
   readonly access: Pick<
     SeriesAccess,
-    "verify" | "authenticate" | "authorizeQuery" | "authorizeWrite" | "askerOf" | "onChange"
+    "verify" | "authenticate" | "authorizeQuery" | "authorizeWrite" | "queryCallerOf" | "onChange"
   >;
   readonly writes: {
     write(request: LineWriteRequest, sender: WriteSender): Promise<WriteOutcome>;

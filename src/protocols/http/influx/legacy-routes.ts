@@ -131,7 +131,7 @@ async function run(
   const database = params["db"] ?? "";
   access.authorizeQuery(caller, statements, { database, client });
   const asked = { database, policy: "", isReadOnly: false, chunkRows: PIECE_ROWS, signal };
-  const asker = access.askerOf(caller, client);
+  const asker = access.queryCallerOf(caller, client);
   const events = queries.run({ ...asked, statements, text: "", asker });
   const first = await events.next();
   if (first.done !== true && first.value.kind === "end" && first.value.error !== undefined) {

@@ -95,7 +95,7 @@ async function runQuery(asked: ParsedQuery, backend: InfluxBackend): Promise<Inf
     chunkRows:
       parameters.get("chunked") === "true" ? chunkRows(parameters.get("chunk_size")) : PIECE_ROWS,
     isGathered: !isAsync && isBuffered(asked),
-    asker: backend.access.askerOf(request.caller, request.client),
+    asker: backend.access.queryCallerOf(request.caller, request.client),
     ...(isAsync ? {} : { signal: request.signal }),
   });
   if (isAsync) {

@@ -14,7 +14,7 @@ export function readOnlyAccess(
   return {
     verify: (credentials, client) => access.verify(credentials, client),
     authenticate: (credentials, client) => access.authenticate(credentials, client),
-    askerOf: (caller, client) => access.askerOf(caller, client),
+    queryCallerOf: (caller, client) => access.queryCallerOf(caller, client),
     onChange: (listener) => access.onChange(listener),
     authorizeWrite: refuse,
     authorizeQuery: (caller, statements, place) => {

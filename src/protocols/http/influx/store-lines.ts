@@ -50,7 +50,7 @@ export async function storeLinesCreatingDatabase(
   const statements = parseQuery(text, { name: { identifier: database } });
   access.authorizeQuery(caller, statements, { database, client });
   const asked = { database, policy: "", isReadOnly: false, chunkRows: 1 };
-  const asker = access.askerOf(caller, client);
+  const asker = access.queryCallerOf(caller, client);
   for await (const event of queries.run({ ...asked, statements, text, asker })) {
     if (event.kind !== "end" || event.error === undefined) continue;
     const reason = `Cannot create database ${JSON.stringify(database)}: ${event.error}`;

@@ -21,11 +21,11 @@ test("running queries have user and client, and are shown as by SHOW QUERIES", a
     await engine.series("db").query(`CREATE USER ${name} WITH PASSWORD 'pw'`);
   }
   users.requirePassword("pw");
-  const ann = seriesAccess.callerOver(users.find("ann") ?? assert.fail(), "");
+  const ann = seriesAccess.connectionPrincipal(users.find("ann") ?? assert.fail(), "");
   const text = "SHOW DATABASES";
   const asked = { text, database: "db", policy: "", isReadOnly: true, chunkRows: 1 };
   const since = Date.now();
-  const asker = seriesAccess.askerOf(ann, "10.0.0.7:5");
+  const asker = seriesAccess.queryCallerOf(ann, "10.0.0.7:5");
   await queries.run({ ...asked, statements: parseQuery(text), asker }).next();
   const seenBy = async (user: string) => {
     const page = new BrowserPage(`http://127.0.0.1:${listener.port}`, basicAuthHeaders(user, "pw"));

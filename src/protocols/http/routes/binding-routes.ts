@@ -97,7 +97,7 @@ const putBinding = route({
   async handle({ params: { name }, body }, backend) {
     const place = documentsOf(backend);
     const bindings = bindingsOf(backend);
-    const fields = RequestFields.ofBody(body, Object.keys(bodyFields));
+    const fields = RequestFields.fromBody(body, Object.keys(bodyFields));
     const request = { ...requestIn(fields), name, user: bindingUser(place.caller.account) };
     const { namespace } = place.caller;
     const places = {
@@ -107,7 +107,7 @@ const putBinding = route({
     };
     place.requireAll(bindingAccessRequests(places));
     authorizeExisting(place, bindings, name);
-    return ok(bindingJson(await place.written(() => bindings.put(place.context, request))));
+    return ok(bindingJson(await place.writeDurably(() => bindings.put(place.context, request))));
   },
 });
 
@@ -132,7 +132,7 @@ function requestIn(fields: RequestFields): Omit<BindingRequest, "name"> {
   return {
     topic: fields.text("topic"),
     pattern: fields.text("pattern"),
-    bucket: fields.needed("bucket", fields.text("bucket")),
+    bucket: fields.required("bucket", fields.text("bucket")),
     namespace: fields.text("namespace"),
     filter: fields.document("filter"),
     update: isArray(update) ? update : fields.document("update"),

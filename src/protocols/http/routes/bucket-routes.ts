@@ -134,9 +134,9 @@ const configureBucket = route({
   responses: { 200: jsonResponse("The bucket", Bucket) },
   async handle({ params: { bucket }, body }, backend) {
     const place = documentsOf(backend);
-    const options = optionsIn(RequestFields.ofBody(body, Object.keys(optionFields)));
+    const options = optionsIn(RequestFields.fromBody(body, Object.keys(optionFields)));
     const { documents, context } = place;
-    await place.written(() => {
+    await place.writeDurably(() => {
       const before = documents.findBucket(context, bucket);
       if (before === undefined) documents.createBucket(context, bucket, options);
       else change(before);
@@ -248,9 +248,9 @@ const createIndex = route({
   responses: { 201: jsonResponse("Its name", object({ name: string() })) },
   async handle({ params: { bucket }, query: { wait = true }, body }, backend) {
     const place = documentsOf(backend);
-    const index = indexIn(RequestFields.ofBody(body, Object.keys(indexFields)));
+    const index = indexIn(RequestFields.fromBody(body, Object.keys(indexFields)));
     const { documents, context } = place;
-    await place.written(async () => {
+    await place.writeDurably(async () => {
       if (wait) await documents.createIndexes(context, bucket, [index]);
       else await documents.beginIndexes(context, bucket, [index]);
     });
@@ -260,7 +260,7 @@ const createIndex = route({
 
 function indexIn(fields: RequestFields): IndexRequest {
   return {
-    key: fields.needed("key", fields.document("key")),
+    key: fields.required("key", fields.document("key")),
     name: fields.text("name"),
     isUnique: fields.flag("unique"),
     isSparse: fields.flag("sparse"),

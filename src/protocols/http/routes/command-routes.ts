@@ -45,7 +45,7 @@ const runCommand = route({
       return ok({ reply: await lone.run(whose, wordsOf(command, "body.command")) });
     }
     const list = command.map((each, at) => wordsOf(each, `body.command.${at}`));
-    return ok({ reply: await lone.runTogether(whose, list) });
+    return ok({ reply: await lone.runAtomically(whose, list) });
   },
 });
 

@@ -71,9 +71,9 @@ function getRoute(path: string, question: QueryDefinition): Routes {
     params: bucketParams,
     query: object({ ...fields, ...form }) as Schema<QueryRequest["form"]>,
     responses,
-    argumentsOf: ({ query }) => argumentsOf?.(RequestFields.ofQuery(query, jsonFieldNames)) ?? [],
+    argumentsOf: ({ query }) => argumentsOf?.(RequestFields.fromQuery(query, jsonFieldNames)) ?? [],
     async handle({ params: { bucket }, query, accept }, backend) {
-      const given = RequestFields.ofQuery(query, jsonFieldNames);
+      const given = RequestFields.fromQuery(query, jsonFieldNames);
       return answer({ bucket, fields: given, form: query, accept }, documentsOf(backend));
     },
   });
@@ -94,9 +94,10 @@ function postRoute(path: string, question: QueryDefinition): Routes {
     isBodyOptional: Object.values(fields).every(({ isOptional }) => isOptional === true),
     bodyForm: "text",
     responses,
-    argumentsOf: ({ body }) => argumentsOf?.(RequestFields.ofBody(body, Object.keys(fields))) ?? [],
+    argumentsOf: ({ body }) =>
+      argumentsOf?.(RequestFields.fromBody(body, Object.keys(fields))) ?? [],
     async handle({ params: { bucket }, query, body, accept }, backend) {
-      const given = RequestFields.ofBody(body, Object.keys(fields));
+      const given = RequestFields.fromBody(body, Object.keys(fields));
       return answer({ bucket, fields: given, form: query, accept }, documentsOf(backend));
     },
   });
@@ -201,14 +202,14 @@ const countAll: QueryHandler = async ({ bucket, fields }, place) => {
 };
 
 const distinctValues: QueryHandler = async ({ bucket, fields, form }, place) => {
-  const path = fields.needed("field", fields.text("field"));
+  const path = fields.required("field", fields.text("field"));
   const request = { ...findRequest(bucket, fields), path };
   const values = await place.settled(place.documents.distinct(place.context, request));
   return documentResponse({ values: { values }, ...jsonStyleOf(form) });
 };
 
 const aggregate: QueryHandler = async ({ bucket, fields, form, accept }, place) => {
-  const pipeline = fields.needed("pipeline", fields.array("pipeline"));
+  const pipeline = fields.required("pipeline", fields.array("pipeline"));
   if (documentOperations.aggregate.writes([pipeline])) await place.context.room();
   const request = { bucket, pipeline, let: fields.document("let"), ...optionsIn(fields) };
   const cursor = await place.documents.aggregate(place.context, request);
@@ -291,20 +292,20 @@ const updateMany = postRoute(`${bucketPath}/update`, {
   form: jsonStyleFields,
   responses: { 200: jsonResponse("What was done", UpdateResultSchema) },
   async answer({ bucket, fields, form }, place) {
-    const update = fields.needed("update", updateIn(fields));
+    const update = fields.required("update", updateIn(fields));
     const isMulti = fields.flag("multi") ?? true;
     if (isMulti && isReplacement(update)) throw replacesMany();
     const request = {
       bucket,
       ...optionsIn(fields),
-      filter: fields.needed("filter", fields.document("filter")),
+      filter: fields.required("filter", fields.document("filter")),
       update,
       isMulti,
       isUpsert: fields.flag("upsert"),
       arrayFilters: fields.array("arrayFilters"),
     };
     const { documents, context } = place;
-    const result = await place.written(() => documents.update(context, request));
+    const result = await place.writeDurably(() => documents.update(context, request));
     const { matched, modified, upsertedId } = result;
     return documentResponse({
       values: { upsertedId },
@@ -344,7 +345,7 @@ const deleteMany = postRoute(`${bucketPath}/delete`, {
     const request = {
       bucket,
       ...optionsIn(fields),
-      filter: fields.needed("filter", fields.document("filter")),
+      filter: fields.required("filter", fields.document("filter")),
       isMulti: fields.flag("multi") ?? true,
     };
     const { deletedIds } = await place.settled(place.documents.delete(place.context, request));

@@ -178,7 +178,9 @@ const replaceDocument = route({
     }
     const filter = await idFilter(place, params);
     const request = { bucket, filter, update, isMulti: false, isUpsert: true };
-    const { matched } = await place.written(() => place.documents.update(place.context, request));
+    const { matched } = await place.writeDurably(() =>
+      place.documents.update(place.context, request),
+    );
     const created = matched === 0;
     return { status: created ? 201 : 200, body: { created } };
   },
@@ -215,7 +217,7 @@ const patchDocument = route({
     const { bucket } = params;
     const update = bodyOf(body);
     const change = { bucket, filter: await idFilter(place, params), returnsNew: true };
-    const { document: changed } = await place.written(() => {
+    const { document: changed } = await place.writeDurably(() => {
       if (!isOperators(update)) return merge(place, change, update);
       return place.documents.findAndModify(place.context, { ...change, update });
     });

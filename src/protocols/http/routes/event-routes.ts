@@ -110,7 +110,7 @@ const getEvent = route({
   },
   async handle({ params: { topic, id }, query }, backend) {
     if (query.history === true) {
-      const life = await monitorOf(backend).life(topic, id);
+      const life = await monitorOf(backend).eventDetails(topic, id);
       return life === undefined ? noEvent(topic, id) : ok(lifecycleJson(life, { topic, id }));
     }
     const event = await backend.events.get(topic, id);

@@ -127,7 +127,7 @@ const publishEvents = route({
     const inputs = new BatchInputs({ topic, now: clock.now(), check: checkOf(EventBody) });
     await forEachInSlices(batch, (event) => inputs.add(event), clock);
     const options = { allowDuplicate: false, replace: false, ...given };
-    return ok(inputs.receipt(await events.publishBatch(inputs.right, options)));
+    return ok(inputs.receipt(await events.publishBatch(inputs.valid, options)));
   },
 });
 

@@ -25,7 +25,7 @@ test("a login is valid for all paths until logout", async (t) => {
   assert.match(String(headers["set-cookie"]), form);
   assert.deepEqual(await statuses(), [200, 200, 204, 200]);
   const { cookie } = page;
-  const stream = await page.beside({}).open("GET /api/v1/topics/t/subscribe");
+  const stream = await page.openTab({}).open("GET /api/v1/topics/t/subscribe");
   assert.equal(stream.statusCode, 200);
   assert.match(String((await page.ask("DELETE /session")).headers["set-cookie"]), /=; Max-Age=0/);
   page.cookie = cookie;
@@ -63,7 +63,7 @@ test("the cookie is Secure behind HTTPS, and leaves those of other servers alone
   const two = await startInProcessServer(t, protection);
   const first = new BrowserPage(one.http, { "x-forwarded-proto": "https, http" });
   assert.match(String((await first.logIn("default", "secret")).headers["set-cookie"]), /; Secure$/);
-  const second = first.beside({}, two.http);
+  const second = first.openTab({}, two.http);
   assert.equal((await second.logIn("default", "secret")).headers["set-cookie"]?.length, 1);
   assert.notEqual(first.cookie?.split("=")[0], second.cookie?.split("=")[0]);
   for (const { http } of [one, two]) {

@@ -36,7 +36,7 @@ const getSession = route({
     await verifyHeader(users, authorization, address);
     const account = accountForHeader(users, authorization);
     if (account === undefined && authorization !== undefined) {
-      users.refused(userNameInHeader(authorization), refusedLogin, address);
+      users.logDenial(userNameInHeader(authorization), refusedLogin, address);
     }
     const { isReadOnly, login } = browser;
     const visitor = { account, namespace, isReadOnly, expiresAt: login?.expiresAt };
@@ -62,10 +62,10 @@ const createSession = route({
     // A password stored by an earlier version is rehashed on first use. Do that before creating the
     // session, because a changed hash ends the user's sessions.
     const isRight = users.authenticate(name, password) !== undefined;
-    if (isRight) await users.renewPasswords(name, password).catch(() => undefined);
+    if (isRight) await users.rehashPasswords(name, password).catch(() => undefined);
     const account = users.authenticate(name, password);
     if (account === undefined) {
-      users.refused(name, refusedLogin, address);
+      users.logDenial(name, refusedLogin, address);
       throw new CronosError("UNAUTHENTICATED", "Wrong user or password, or the user is disabled");
     }
     const page = URL.canParse(headers.origin ?? "") ? new URL(headers.origin ?? "") : undefined;

@@ -132,7 +132,7 @@ function runUpdate(place: StatementContext, statement: Statement): MaybePromise<
   const isUpsert = fields.flag("upsert");
   const result = documents.update(context, {
     bucket,
-    filter: fields.neededDocument("filter"),
+    filter: fields.requiredDocument("filter"),
     update,
     isMulti,
     isUpsert,
@@ -161,7 +161,7 @@ function runDelete(place: StatementContext, statement: Statement): MaybePromise<
   const { collection: bucket, fields } = statement;
   const result = documents.delete(context, {
     bucket,
-    filter: fields.neededDocument("filter"),
+    filter: fields.requiredDocument("filter"),
     isMulti: fields.flag("multi") === true,
     collation: fields.document("collation"),
     hint: fields.hint(),

@@ -37,7 +37,9 @@ function databasesFor({ client, context }: CommandCall): readonly string[] {
   const all = [...new Set(["admin", ...names])].toSorted();
   const { access } = client.account;
   const usable = new Set(permittedNamespaces(all, undefined, access));
-  return all.filter((name) => usable.has(name) || access.roles.shows(toBinaryString(name)));
+  return all.filter(
+    (name) => usable.has(name) || access.roles.mayListDatabase(toBinaryString(name)),
+  );
 }
 
 async function listDatabases(call: CommandCall): Promise<BsonDocument> {

@@ -62,7 +62,7 @@ function explain(call: CommandCall): MaybePromise<CommandReply> {
   if (!(verbosities as readonly string[]).includes(verbosity)) {
     throw invalidChoiceError("explain.verbosity", verbosity);
   }
-  const query = queryOf(CommandArguments.within(command, args.database));
+  const query = queryOf(CommandArguments.nested(command, args.database));
   return explainQuery(call, query, { command, verbosity });
 }
 
@@ -129,7 +129,7 @@ export const explainCommands: CommandDefinitions = {
     operations: (call) => {
       const { args } = call;
       const command = args.document(args.name) ?? args.missing(args.name);
-      const { bucket } = queryOf(CommandArguments.within(command, args.database));
+      const { bucket } = queryOf(CommandArguments.nested(command, args.database));
       const operation = documentOperations.explain;
       return [{ namespace: args.database, bucket, operation, args: [command.get("pipeline")] }];
     },

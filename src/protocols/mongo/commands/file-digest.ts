@@ -25,7 +25,7 @@ async function fileDigest(call: CommandCall): Promise<CommandReply> {
   const { documents } = client.server;
   const cursor = await documents.find(context, { bucket, filter, sort });
   try {
-    return await digestOf(documents.withTurns(context, cursor));
+    return await digestOf(documents.yieldingCursor(context, cursor));
   } finally {
     cursor.close();
   }

@@ -65,7 +65,7 @@ function indexRequest(spec: BsonDocument, ignoresUnknown: boolean): IndexRequest
     throw wrong("FailedToParse", text);
   }
   return {
-    key: fields.neededDocument("key"),
+    key: fields.requiredDocument("key"),
     name: fields.text("name"),
     isUnique: fields.flag("unique"),
     preparesUnique: fields.flag("prepareUnique"),

@@ -38,7 +38,7 @@ async function continueLogin(client: MongoClient, fields: FieldReader): Promise<
   }
   if (login.account !== undefined) {
     client.login = undefined;
-    client.become(login.account);
+    client.logInAs(login.account);
     return conversation("", true);
   }
   try {
@@ -48,7 +48,7 @@ async function continueLogin(client: MongoClient, fields: FieldReader): Promise<
       return conversation(payload, false);
     }
     client.login = undefined;
-    client.become(account);
+    client.logInAs(account);
     return conversation(payload, true);
   } catch (error) {
     client.login = undefined;

@@ -57,7 +57,7 @@ export function localOperations(
 ): readonly BsonDocument[] {
   return clients.all.flatMap((each) => {
     if (user !== undefined && each.userName !== user) return [];
-    const own = describe(each, { isHeld: clients.isHeld, now: clock.monotonic() });
+    const own = describe(each, { isHeld: clients.hasExclusiveTransaction, now: clock.monotonic() });
     if (each === call?.client) return [new Map([...own, ["command", call.args.all]])];
     return withIdle || own.get("active") === true || own.has("transaction") ? [own] : [];
   });
@@ -94,7 +94,7 @@ function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDoc
 
 /** Runs currentOp, whose arguments are a filter on the operations. */
 async function currentOp(call: CommandCall): Promise<BsonDocument> {
-  const given = new Map(call.args.own);
+  const given = new Map(call.args.specific);
   const withIdle = isTruthy(given.get("$all"));
   const withOtherUsers = !isTruthy(given.get("$ownOps"));
   for (const name of ["$all", "$ownOps", "$truncateOps"]) given.delete(name);

@@ -71,7 +71,7 @@ function parseSpec(spec: BsonValue): { readonly name: string; readonly definitio
     const text = `Search indexes of type '${type}' need Atlas Search, which is not supported`;
     throw mqlError("SearchNotEnabled", `${text}: use the type ${TYPE}, or a text index with $text`);
   }
-  const definition = fields.neededDocument("definition");
+  const definition = fields.requiredDocument("definition");
   return { name: fields.text("name") ?? "default", definition };
 }
 

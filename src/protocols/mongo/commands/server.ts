@@ -129,7 +129,7 @@ function getLog({ args }: CommandCall): BsonDocument {
 }
 
 function connectionStatus({ args, client }: CommandCall): BsonDocument {
-  const { account, hasProved } = client;
+  const { account, isAuthenticated: hasProved } = client;
   const user = Buffer.from(account.name, "latin1").toString("utf8");
   return documentOf({
     authInfo: documentOf({

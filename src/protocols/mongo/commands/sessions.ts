@@ -30,9 +30,9 @@ async function endSessions({ args, client }: CommandCall): Promise<BsonDocument>
   const ids = all.map((each) => parseSessionId(client, each));
   for (const id of ids) {
     sessions.end(id);
-    cursors.endOf(id);
+    cursors.endForSession(id);
   }
-  await documents.endOnce(ids.map(receiptSessionKey));
+  await documents.dropReceipts(ids.map(receiptSessionKey));
   return done;
 }
 

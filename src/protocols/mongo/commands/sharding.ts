@@ -20,7 +20,7 @@ async function shardCollection(call: CommandCall): Promise<BsonDocument> {
   const { args, client } = call;
   const { namespace, bucket } = collectionOf(call);
   const { documents } = client.server;
-  const key = args.neededDocument("key");
+  const key = args.requiredDocument("key");
   const { paths } = new ShardKey(key);
   const context = call.context.inNamespace(namespace);
   if (args.flag("unique") === true && !key.has("_id")) {

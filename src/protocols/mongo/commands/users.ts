@@ -153,7 +153,7 @@ function mayRun(call: CommandCall, user: AccessState, command: string): boolean 
 }
 
 function audit({ client }: CommandCall, operation: string, detail: string): Promise<void> {
-  return client.server.engine.users.changes.note(client.account, { operation, detail });
+  return client.server.engine.users.changes.record(client.account, { operation, detail });
 }
 
 /** Returns the user names that usersInfo asks for, or undefined for all users. */

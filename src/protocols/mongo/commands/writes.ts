@@ -95,7 +95,7 @@ function updateRequest(args: CommandCall["args"], bytes: Buffer): Omit<UpdateReq
   const update = readUpdateSpec(fields, "u");
   const isMulti = fields.flag("multi") === true;
   return {
-    filter: fields.neededDocument("q"),
+    filter: fields.requiredDocument("q"),
     update,
     isMulti,
     isUpsert: fields.flag("upsert"),
@@ -175,7 +175,7 @@ function deleteRequest(args: CommandCall["args"], bytes: Buffer): Omit<DeleteReq
     throw mqlError("FailedToParse", text);
   }
   return {
-    filter: fields.neededDocument("q"),
+    filter: fields.requiredDocument("q"),
     isMulti: limit === 0,
     collation: fields.document("collation"),
     hint: fields.hint(),

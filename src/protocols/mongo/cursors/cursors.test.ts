@@ -44,7 +44,7 @@ test("Cursors: one command at a time uses a cursor, and only its user", () => {
   cursors.release(cursor);
   cursors.use(id, ann);
   assert.equal(cursors.end(id, bob), false);
-  cursors.endOf("s");
+  cursors.endForSession("s");
   assert.equal(
     codeOf(() => cursors.use(id, ann)),
     43,

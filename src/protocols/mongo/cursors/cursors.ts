@@ -96,7 +96,7 @@ export class Cursors {
   }
 
   /** Ends the cursors of a session. */
-  endOf(lsid: string): void {
+  endForSession(lsid: string): void {
     this.#cursors.endWhere((cursor) => cursor.lsid === lsid);
   }
 

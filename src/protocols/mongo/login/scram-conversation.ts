@@ -86,7 +86,7 @@ export class ScramConversation {
       return { account, payload: `v=${hmac(keys.serverKey, text).toString("base64")}` };
     }
     const { users, client } = this.#options;
-    users.refused(this.#name, { reason: "auth", object: "SCRAM-SHA-256" }, client);
+    users.logDenial(this.#name, { reason: "auth", object: "SCRAM-SHA-256" }, client);
     await users.slowDown(client);
     throw authenticationFailed();
   }

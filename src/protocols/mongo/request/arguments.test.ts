@@ -64,7 +64,7 @@ test("arguments of other types, negative counts and unknown names have MongoDB's
     14,
   );
   assert.equal(
-    codeOf(() => args.neededDocument("update")),
+    codeOf(() => args.requiredDocument("update")),
     40414,
   );
   assert.throws(() => args.checkArguments(["limit", "skip", "filter", "hint"]), {

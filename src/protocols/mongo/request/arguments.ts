@@ -55,7 +55,7 @@ export class CommandArguments extends FieldReader {
   }: Pick<RequestMessage, "body" | "sequences" | "database">) {
     const fields = new Map<string, RawValue>();
     const elements = new ElementCursor(body);
-    while (elements.next()) fields.set(elements.name, elements.keep());
+    while (elements.next()) fields.set(elements.name, elements.toRawValue());
     const [name = ""] = fields.keys();
     let large: Map<string, BsonValue> | undefined;
     super(name, (field) => {
@@ -78,7 +78,7 @@ export class CommandArguments extends FieldReader {
   }
 
   /** Returns the arguments of a nested command, such as the command given to explain. */
-  static within(command: BsonDocument, database: string): CommandArguments {
+  static nested(command: BsonDocument, database: string): CommandArguments {
     return new CommandArguments({ body: encodeDocument(command), sequences: new Map(), database });
   }
 
@@ -88,7 +88,7 @@ export class CommandArguments extends FieldReader {
   }
 
   /** The command-specific arguments, without the command's name and the generic arguments. */
-  get own(): BsonDocument {
+  get specific(): BsonDocument {
     return new Map(
       [...this.all].filter(([name]) => name !== this.name && !genericArguments.has(name)),
     );

@@ -81,7 +81,7 @@ export class FieldReader {
   }
 
   /** Returns a document field, or throws if it is missing. */
-  neededDocument(name: string): BsonDocument {
+  requiredDocument(name: string): BsonDocument {
     return this.document(name) ?? this.missing(name);
   }
 

@@ -10,7 +10,7 @@ export class RawFieldReader extends FieldReader {
   constructor(owner: string, document: Buffer) {
     const fields = new Map<string, RawValue>();
     const elements = new ElementCursor(document);
-    while (elements.next()) fields.set(elements.name, elements.keep());
+    while (elements.next()) fields.set(elements.name, elements.toRawValue());
     super(owner, (name) => {
       const found = fields.get(name);
       return found === undefined ? undefined : readValue(found);
@@ -36,7 +36,7 @@ export class RawFieldReader extends FieldReader {
   bytes(name: string): Buffer {
     const field = this.#fields.get(name);
     if (field?.type !== bsonTypes.document) {
-      this.neededDocument(name);
+      this.requiredDocument(name);
       return this.missing(name);
     }
     return field.bytes.subarray(field.at, field.end);

@@ -5,7 +5,7 @@ import { InputMemoryBudget, INPUT_BUDGET_BYTES } from "./input-room.ts";
 test("InputMemoryBudget queues messages in order until memory is available", () => {
   const room = new InputMemoryBudget();
   const begun: string[] = [];
-  const take = (name: string, bytes: number) => room.take(bytes, () => begun.push(name));
+  const take = (name: string, bytes: number) => room.reserve(bytes, () => begun.push(name));
   const first = take("first", 2 * INPUT_BUDGET_BYTES);
   const second = take("second", INPUT_BUDGET_BYTES / 2);
   const third = take("third", INPUT_BUDGET_BYTES);

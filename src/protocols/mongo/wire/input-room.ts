@@ -21,7 +21,7 @@ export class InputMemoryBudget {
    * Reserves memory and calls `begin` once it is available, possibly immediately. Returns a
    * function that releases or cancels the reservation.
    */
-  take(bytes: number, begin: () => void): () => void {
+  reserve(bytes: number, begin: () => void): () => void {
     const waiting = { bytes, begin };
     this.#waiting.add(waiting);
     this.#admit();

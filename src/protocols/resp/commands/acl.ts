@@ -70,7 +70,7 @@ const subcommands: Subcommands = {
       await users.change(keyFromBytes(name as Buffer), rules.map(keyFromBytes), names);
       const shown = rules.map((rule) => String(rule).replace(/^([<>#!])[^]*/, "$1…"));
       const detail = [String(name), ...shown].join(" ");
-      await users.changes.note(account, { operation: "set the user", detail });
+      await users.changes.record(account, { operation: "set the user", detail });
       reply.ok();
     },
   },
@@ -89,7 +89,7 @@ const subcommands: Subcommands = {
     ) => {
       const count = await users.delete(args.map(keyFromBytes));
       const entry = { operation: "deleted the user", detail: args.join(" ") };
-      if (count > 0) await users.changes.note(account, entry);
+      if (count > 0) await users.changes.record(account, entry);
       reply.integer(count);
     },
   },

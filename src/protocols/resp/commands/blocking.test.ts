@@ -91,7 +91,7 @@ test("waiters on another shard get only durable data, even from two-phase commit
   const replies = [];
   for (const client of [gone, far, near]) {
     const reply = client.call(`BLPOP ${b} 0`);
-    assert.ok(await all.waits(reply));
+    assert.ok(await all.isPending(reply));
     replies.push(reply);
   }
   gone.close();
@@ -103,7 +103,7 @@ test("waiters on another shard get only durable data, even from two-phase commit
   ]);
 
   const lost = far.call(`BLPOP ${b} 0`);
-  assert.ok(await all.waits(lost));
+  assert.ok(await all.isPending(lost));
   must(all.storages[1]).disk.failNext("write", "ENOSPC");
   assert.match(String(await all.until(pusher.call(`RPUSH ${b} z`))), /^-MISCONF/);
   assert.match(String(await all.until(lost)), /^-MISCONF/);
@@ -133,7 +133,7 @@ test("consumer groups work on another shard", async (t) => {
   assert.equal(await all.until(producer.call("XREAD a b c")), "-ERR syntax error");
   await all.until(producer.call(`XGROUP CREATE ${b} g $ MKSTREAM`));
   const reply = consumer.call(`XREADGROUP GROUP g c BLOCK 0 STREAMS ${b} >`);
-  assert.ok(await all.waits(reply));
+  assert.ok(await all.isPending(reply));
   await all.until(producer.call(`XADD ${b} 1 f v`));
   assert.deepEqual(await all.until(reply), [[b, [["1-0", ["f", "v"]]]]]);
   assert.match(String(await all.until(producer.call(`XINFO GROUPS ${b}`))), /pending,1/);

@@ -22,7 +22,7 @@ const subcommands: Subcommands = {
     arity: 2,
     summary: "Describes this connection",
     run: (client, _args, reply) => {
-      reply.verbatim(`${clientLine(client, client.server.clients.isHeld)}\n`);
+      reply.verbatim(`${clientLine(client, client.server.clients.hasExclusiveTransaction)}\n`);
     },
   },
   list: { arity: -2, summary: "Describes all connections", run: list },
@@ -89,7 +89,7 @@ export const clientCommands = defineCommands(
 
 function list({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { clients } = server;
-  const { isHeld } = clients;
+  const { hasExclusiveTransaction: isHeld } = clients;
   const filters: ClientFilter[] = [];
   if (isKeyword(args[0], "ID") && args.length > 2) {
     const ids = new Set(args.slice(1).map((arg) => clientId(String(arg))));
@@ -146,7 +146,7 @@ function checkUser({ server }: RespClient, name: string): void {
 
 /** A client that kills itself still gets its reply. */
 function end(client: RespClient, victim: Client): void {
-  if (victim === client) client.connection.closeSoon();
+  if (victim === client) client.connection.closeAfterReplies();
   else victim.end();
 }
 

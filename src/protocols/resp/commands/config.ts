@@ -251,7 +251,7 @@ function set(
   const { users } = server.engine;
   const entry = { operation: "changed the password", detail: users.default.name };
   return users.setDefaultPassword(password).then(
-    () => users.changes.note(client.account, entry).then(() => reply.ok()),
+    () => users.changes.record(client.account, entry).then(() => reply.ok()),
     (error: unknown) => {
       restore();
       const isInvalid = isCronosError(error) && error.code === "INVALID_ARGUMENT";

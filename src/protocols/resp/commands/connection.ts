@@ -52,7 +52,7 @@ export const connectionCommands = defineCommands(
       summary: "Closes the connection",
       run: (client, _args, reply) => {
         reply.ok();
-        client.connection.closeSoon();
+        client.connection.closeAfterReplies();
       },
     },
     reset: {
@@ -79,7 +79,7 @@ export const connectionCommands = defineCommands(
 function ping(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const [message] = args;
   if (args.length > 1) throw arityError("ping");
-  if (client.version === 2 && !client.subscriptions.none) {
+  if (client.version === 2 && !client.subscriptions.isEmpty) {
     // Subscribed RESP2 clients expect the reply in the format of a pub/sub message.
     reply.value(["pong", message ?? ""]);
     return;
@@ -143,13 +143,13 @@ function authenticate(client: RespClient, user: string, password: string): void 
       context: "toplevel",
       object: "AUTH",
       user,
-      client: clientLine(client, client.server.clients.isHeld),
+      client: clientLine(client, client.server.clients.hasExclusiveTransaction),
       at: client.server.clock.now(),
     });
     throw new ReplyError("WRONGPASS invalid username-password pair or user is disabled.");
   }
   client.authenticated = true;
-  client.become(account);
+  client.switchUser(account);
 }
 
 function hello(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

@@ -164,7 +164,7 @@ async function extend(
 ): Promise<void> {
   const words = new ArgumentReader(args);
   const id = words.text();
-  const ms = words.left === 0 ? undefined : msOf(words);
+  const ms = words.remaining === 0 ? undefined : msOf(words);
   const { encoded } = client.server.engine;
   reply.integer((await ignoreNotFound(encoded.extendEncoded(id, ms))) ?? 0);
 }
@@ -245,7 +245,7 @@ export async function ignoreNotFound<T>(answer: Promise<T>): Promise<T | undefin
 /** Parses the last argument as a delay in milliseconds. */
 function msOf(words: ArgumentReader): number {
   const ms = words.integer();
-  if (words.left > 0) throw syntaxError();
+  if (words.remaining > 0) throw syntaxError();
   checkDelay("Delay", ms);
   return ms;
 }

@@ -42,7 +42,7 @@ test("SWAPDB exchanges only keys, wakes waiters and touches watches", async (t) 
   await last(client, `SET ${a} 0 EX 5; SELECT 1; RPUSH ${b} x; HSET ${c} f v; ZSET m 1`);
   const popped = waiter.call(`BLPOP ${b} 0`);
   await watcher.call(`WATCH ${c}`);
-  assert.ok(await all.waits(popped));
+  assert.ok(await all.isPending(popped));
   assert.deepEqual(await client.pipeline("SWAPDB 0 1", "ZGET m", "KEYS *"), ["OK", "1", [a]]);
   assert.deepEqual(await popped, [b, "x"]);
   assert.equal(await last(watcher, "MULTI; PING; EXEC"), undefined);

@@ -76,11 +76,11 @@ export function parsePublish(client: RespClient, args: readonly Buffer[]) {
   const id = words.text();
   const at = time(client, words);
   const payload = Buffer.from(words.bytes());
-  const priority = words.isWord("PRIORITY") ? words.integer() : 0;
-  const replace = words.isWord("REPLACE");
+  const priority = words.takeKeyword("PRIORITY") ? words.integer() : 0;
+  const replace = words.takeKeyword("REPLACE");
   const options: PublishOptions = replace ? replaceOptions(words) : {};
-  const meta = words.isWord("META") ? pairs(words) : undefined;
-  if (words.left > 0) throw syntaxError();
+  const meta = words.takeKeyword("META") ? pairs(words) : undefined;
+  if (words.remaining > 0) throw syntaxError();
   const event = { topic, id, at, payload, priority, ...(meta === undefined ? {} : { meta }) };
   // A transaction publishes the event only at COMMIT, so validate it now to report errors early.
   client.server.engine.checkEvent(event);
@@ -109,9 +109,9 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
 }
 
 function replaceOptions(words: ArgumentReader): PublishOptions {
-  const replace = words.isWord("UNLESS-RUNNING") ? "unless-running" : true;
-  const maxWait = words.isWord("MAXWAIT") ? { maxWaitMs: words.integer() } : {};
-  const options = { replace, ...maxWait, keepTime: words.isWord("KEEPTIME") } as const;
+  const replace = words.takeKeyword("UNLESS-RUNNING") ? "unless-running" : true;
+  const maxWait = words.takeKeyword("MAXWAIT") ? { maxWaitMs: words.integer() } : {};
+  const options = { replace, ...maxWait, keepTime: words.takeKeyword("KEEPTIME") } as const;
   checkPublishOptions(options);
   return options;
 }
@@ -198,7 +198,7 @@ function change(
   const { selector, at } = wanted;
   const note = (count: number): void => {
     const entry = eventsAuditEntry({ ...wanted, count }, account);
-    if (entry !== false) void engine.users.changes.note(account, { ...entry, namespace });
+    if (entry !== false) void engine.users.changes.record(account, { ...entry, namespace });
   };
   const away = remoteEvents(client, selector.topic);
   if (away !== undefined) {
@@ -299,8 +299,8 @@ function eventsOf({ server, session, account }: RespClient): EventsApi {
 
 /** Parses `AT ms` or `IN ms`, and returns the absolute time. */
 function time(client: RespClient, words: ArgumentReader): number {
-  if (words.isWord("AT")) return words.integer();
-  if (!words.isWord("IN")) throw syntaxError();
+  if (words.takeKeyword("AT")) return words.integer();
+  if (!words.takeKeyword("IN")) throw syntaxError();
   const delay = words.integer();
   if (delay < 0) throw new ReplyError("ERR IN must be an integer of 0 or more");
   return client.session.now + delay;
@@ -308,17 +308,17 @@ function time(client: RespClient, words: ArgumentReader): number {
 
 /** Parses all remaining arguments as the key-value pairs of META. */
 function pairs(words: ArgumentReader): Record<string, string> {
-  if (words.left === 0 || words.left % 2 !== 0) throw syntaxError();
+  if (words.remaining === 0 || words.remaining % 2 !== 0) throw syntaxError();
   const entries: [string, string][] = [];
-  while (words.left > 0) entries.push([words.text(), words.text()]);
+  while (words.remaining > 0) entries.push([words.text(), words.text()]);
   return Object.fromEntries(entries);
 }
 
 function selectorOf(topic: string, words: ArgumentReader): EventSelector {
-  if (words.left === 2 && words.isWord("PREFIX")) return { topic, prefix: words.text() };
-  if (words.left > 2 && words.isWord("META")) return { topic, meta: pairs(words) };
+  if (words.remaining === 2 && words.takeKeyword("PREFIX")) return { topic, prefix: words.text() };
+  if (words.remaining > 2 && words.takeKeyword("META")) return { topic, meta: pairs(words) };
   const ids: string[] = [];
-  while (words.left > 0) ids.push(words.text());
+  while (words.remaining > 0) ids.push(words.text());
   if (ids.length === 0) throw syntaxError();
   return { topic, ids };
 }

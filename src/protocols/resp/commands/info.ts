@@ -128,7 +128,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly InfoFie
     // Clients call INFO before they select a namespace, so omit this section instead of denying
     // INFO.
     const name = Buffer.from(session.namespaceName).toString("latin1");
-    if (!access.isUnrestricted && !access.mayEnter(name)) return [];
+    if (!access.isUnrestricted && !access.mayUseNamespace(name)) return [];
     const view = session.view();
     const selected = session.keys();
     return Array.from({ length: DATABASE_COUNT }).flatMap((_, database): InfoField[] => {

@@ -162,7 +162,9 @@ function listNames(word: string, kind: SubscriptionKind): CommandHandler {
     const filter = pattern === undefined ? undefined : binary(pattern);
     const { access } = client.account;
     const all = client.server.engine.pubsub.names(kind, filter);
-    const names = access.isUnrestricted ? all : all.filter((name) => access.mayHear(name, false));
+    const names = access.isUnrestricted
+      ? all
+      : all.filter((name) => access.mayUseChannel(name, false));
     reply.binaries(names);
   };
 }

@@ -57,7 +57,7 @@ test("EVENT.POSTPONE with KEY also holds the other events of the key", async (t)
   await fixture.events.limitGroup("workers", "t", { perKey: { tag: "user", concurrency: 1 } });
   for (const id of ["b", "c"]) await fixture.publish(id, fixture.now, { meta: { user: "ann" } });
   const take = async () => {
-    await fixture.quiet();
+    await fixture.waitForIdle();
     return (await worker.call("EVENT.TAKE", "t", "GROUP", "workers"))?.[0]?.[0];
   };
   const delivery = String(await take());

@@ -115,7 +115,7 @@ function evaluate(
   const convert = (result: Value, version: RespVersion) => writeResult(result, reply, version);
   try {
     const hasFailed = server.engine.scripts.run(session, { script, keys, args, host, convert });
-    if (hasFailed) server.clients.stats.of(name).failed++;
+    if (hasFailed) server.clients.stats.countsFor(name).failed++;
     return undefined;
   } catch (error) {
     if (router === undefined || !needsOtherShards(error)) throw error;
@@ -124,7 +124,7 @@ function evaluate(
     if (!(error instanceof RowsLockedError) || reruns >= RERUNS_MAX) {
       const shard = error instanceof OtherShardError ? error.shard : undefined;
       const whole = shard === undefined ? undefined : { shard, args: evaluation.words };
-      return router.spreadScript(evaluation, whole).then((all) => reply.raw(all));
+      return router.runCrossShardScript(evaluation, whole).then((all) => reply.raw(all));
     }
     return error.rerun(async () => {
       if (context.isAbandoned) throw error;

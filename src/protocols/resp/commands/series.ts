@@ -46,7 +46,7 @@ function stream(client: RespClient, args: readonly Buffer[], reply: ReplyWriter)
   if (seriesAccess === undefined || seriesWork === undefined) {
     throw new ReplyError("ERR this server has no time series");
   }
-  const caller = seriesAccess.callerOver(client.account, client.remoteAddress);
+  const caller = seriesAccess.connectionPrincipal(client.account, client.remoteAddress);
   const statements = parseQuery(text);
   const place = { database, client: client.remoteAddress };
   const check = (): void => seriesAccess.authorizeQuery(caller, statements, place);

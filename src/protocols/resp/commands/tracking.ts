@@ -98,7 +98,7 @@ function parseOptions({ server }: RespClient, args: readonly Buffer[]): ParsedOp
         throw new ReplyError("ERR A client can only redirect to a single other client");
       }
       words.redirect = clientId(String(value));
-      const isElsewhere = server.routing?.isElsewhere(words.redirect) === true;
+      const isElsewhere = server.routing?.isRemoteClient(words.redirect) === true;
       if (server.clients.get(words.redirect) === undefined && !isElsewhere) {
         throw new ReplyError("ERR The client ID you want redirect to does not exist");
       }

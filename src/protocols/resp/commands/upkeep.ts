@@ -128,7 +128,7 @@ function stats(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter)
     ["total.allocated", server.memoryBytes()],
     ["clients.normal", ofClients],
   ];
-  if (account.access.mayEnter(toBinaryString(session.namespaceName))) {
+  if (account.access.mayUseNamespace(toBinaryString(session.namespaceName))) {
     figures.push(["keys.count", countKeys(session.view(), session.keys().space)]);
   }
   reply.value(new Map(figures));

@@ -157,7 +157,8 @@ function getRange(
     begin,
     end,
     ...rangeOptions(args),
-    within: begin === undefined ? undefined : account.access.readableAround(begin, rangeCommand),
+    within:
+      begin === undefined ? undefined : account.access.readableRangeAround(begin, rangeCommand),
   });
   reply.array(entries.length);
   for (const { key, value } of entries) {
@@ -208,7 +209,7 @@ function getKey(
   }
   const space = session.zmap;
   const key = keyAt(args, 0);
-  const within = account.access.readableAround(key);
+  const within = account.access.readableRangeAround(key);
   const found = selectKey(session.view(), space, { key, selector, within });
   if (found === undefined) reply.null();
   else reply.binary(found);

@@ -136,7 +136,7 @@ export function translateUpdate(
   const translator = new PathTranslator(update, arrayFilters, query);
   const groups = new Map<string, BsonValue[]>();
   documents.forEach((document, at) => {
-    const places = translator.placesIn(readDocument(document));
+    const places = translator.resolvePaths(readDocument(document));
     const key = JSON.stringify(places);
     pushToMapList(groups, key, ids[at] as BsonValue);
   });
@@ -161,7 +161,7 @@ class PathTranslator {
   }
 
   /** Resolves each path of the update for a document, in the order of #fields(). */
-  placesIn(document: BsonDocument): readonly ResolvedPath[] {
+  resolvePaths(document: BsonDocument): readonly ResolvedPath[] {
     return this.#fields().map(({ operator, path }) => {
       const place = this.#resolvePath(path, document);
       if (place === undefined || !lenient.has(operator)) return place ?? null;

@@ -35,7 +35,7 @@ export class BucketRouter {
   readonly #last = new Map<string, number>();
   readonly #used = new Set([META_SHARD]);
 
-  placeOf(parts: RoutingContext, command: SentCommand): BucketRoute {
+  routeOf(parts: RoutingContext, command: SentCommand): BucketRoute {
     const { session, server } = parts.client;
     const { spec, args } = command;
     if (parts.coordinator.isOpen || !onOneBucket.test(spec.name)) {
@@ -68,7 +68,7 @@ export class BucketRouter {
   }
 
   /** Whether the client may have cursors on shards other than the meta shard. */
-  get isSpread(): boolean {
+  get usesSeveralShards(): boolean {
     return this.#used.size > 1;
   }
 
@@ -78,8 +78,10 @@ export class BucketRouter {
     command: SentCommand,
     reply: ReplyWriter,
   ) => {
-    const shards = [...this.#used].filter((shard) => shard === META_SHARD || parts.links.to(shard));
-    const replies = await Promise.all(shards.map((shard) => parts.part(shard, command)));
+    const shards = [...this.#used].filter(
+      (shard) => shard === META_SHARD || parts.links.linkToken(shard),
+    );
+    const replies = await Promise.all(shards.map((shard) => parts.runOnShard(shard, command)));
     const error = firstError(replies);
     if (error !== undefined) return reply.raw(error);
     const maps = replies.map(replyElements);
@@ -115,5 +117,5 @@ export function cursorShard(
 ): number {
   if (spec.name !== "BUCKET.ADVANCE" && spec.name !== "BUCKET.CLOSE") return META_SHARD;
   const shard = shardOfCursor(client, Number(String(args[1])));
-  return links.to(shard) === undefined ? META_SHARD : shard;
+  return links.linkToken(shard) === undefined ? META_SHARD : shard;
 }

@@ -89,7 +89,7 @@ export class CommandExecutor {
   async runRemotely(shard: number, command: CountedCommand, reply: ReplyWriter): Promise<void> {
     const client = this.#client;
     const { forwarder } = this.state.parts;
-    const proxy = forwarder.guestOn(shard);
+    const proxy = forwarder.sessionOn(shard);
     const isBlocking = command.spec.flags.includes("blocking");
     if (isBlocking) client.cancelWait = (why) => proxy.cancel(why);
     try {
@@ -110,7 +110,7 @@ export class CommandExecutor {
    */
   withStableMap(work: () => Done): Promise<void> {
     const before = this.existingState;
-    return this.#host.shards.routes.pass(async () => {
+    return this.#host.shards.routes.runRouted(async () => {
       if (this.existingState !== before) throw connectionClosedError();
       return work();
     });

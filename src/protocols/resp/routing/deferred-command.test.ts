@@ -113,7 +113,7 @@ test("EXEC changes a topic of shard 0 before it removes its namespace", async (t
   const client = world.all.connect(1);
   await world.done(client.pipeline("NAMESPACE CREATE n", "NAMESPACE USE n", publish("t", "1")));
   world.all.shards(0).moveTopic({ namespace: "n", topic: "t", shard: 2, partitions: [1] });
-  assert.equal(await world.moved(), undefined);
+  assert.equal(await world.waitForMove(), undefined);
   const sent = ["MULTI", "EVENT.CANCEL t 1", "NAMESPACE REMOVE n", "EXEC"];
   assert.equal(String((await world.done(client.pipeline(...sent))).at(-1)), "1,OK");
 });

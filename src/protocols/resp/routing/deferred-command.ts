@@ -4,7 +4,7 @@
  * reply:
  *
  *   queue() replies immediately with QUEUED or DUPLICATE, for BEGIN
- *   blindly() replies immediately with QUEUED, for a script that ignores the reply
+ *   queueUnchecked() replies immediately with QUEUED, for a script that ignores the reply
  *   atCommit() replies with the result of the commit, for EXEC
  *   foresee() replies immediately with the predicted result of the commit, for a script
  */
@@ -67,7 +67,7 @@ export class DeferredCommand {
     else reply.queued();
   }
 
-  blindly(reply: ReplyWriter): void {
+  queueUnchecked(reply: ReplyWriter): void {
     for (const change of this.#own) {
       this.#expect(change, false);
       this.#changes.add(change, this.#bytes);
@@ -83,9 +83,9 @@ export class DeferredCommand {
     return () => captureReply({ server, version }, (reply) => this.#write(reply, added)) as Buffer;
   }
 
-  async foresee(reply: ReplyWriter): Promise<void> {
+  async predict(reply: ReplyWriter): Promise<void> {
     const added = this.#add();
-    if (added !== undefined) await this.#changes.foresee(added);
+    if (added !== undefined) await this.#changes.predictResults(added);
     this.#write(reply, added);
   }
 
@@ -93,7 +93,7 @@ export class DeferredCommand {
    * Registers the topics of a command whose handler runs on the meta shard instead of being
    * deferred.
    */
-  mention(): void {
+  registerTopics(): void {
     for (const change of this.#own) this.#changes.mention({ ...change, avoidsMeta: false });
   }
 

@@ -83,7 +83,9 @@ export async function runOnAllShards(
     for (const shard of plan.shards) coordinator.use(shard, plan.isWrite);
     // Wait for all shards, or a part that is still pending at rollback would run outside the
     // transaction.
-    const all = await allSettledOrThrow(plan.shards.map((shard) => parts.part(shard, command)));
+    const all = await allSettledOrThrow(
+      plan.shards.map((shard) => parts.runOnShard(shard, command)),
+    );
     const failed = all.filter((each) => firstError([each]) !== undefined);
     // Abort an enclosing MULTI or BEGIN, which would otherwise commit the successful parts.
     if (plan.isWrite && failed.length > 0 && failed.length < all.length) {
@@ -106,7 +108,7 @@ export async function runInAllProcesses(
   const { links, client } = parts;
   const name = fullCommandName(command);
   if (name === "config|set") return configure(parts, command, reply);
-  const asked = [links.own, ...links.others].map((shard) => parts.part(shard, command));
+  const asked = [links.own, ...links.others].map((shard) => parts.runOnShard(shard, command));
   const all = (await Promise.allSettled(asked)).flatMap((each) => {
     return each.status === "fulfilled" ? [each.value] : [];
   });
@@ -123,7 +125,7 @@ async function configure(
   reply: ReplyWriter,
 ): Promise<void> {
   await parts.links.whenUp(META_SHARD);
-  throwIfError([await parts.part(META_SHARD, command)]);
+  throwIfError([await parts.runOnShard(META_SHARD, command)]);
   const words = command.args.slice(1).map(String);
   const settings = words.flatMap((name, at) => {
     const isName = at % 2 === 0 && name.toLowerCase() !== "requirepass";

@@ -46,7 +46,7 @@ export function predictNamespaces(
   if (first < 0 || !commands.slice(first).some(isAffected)) return foreseen;
   const { session } = client;
   const { namespaceName } = session;
-  coordinator.tryOut((tx) => {
+  coordinator.dryRun((tx) => {
     for (const [at, command] of commands.entries()) {
       if (!switchesNamespace(command) && !changesNamespaceTree(command)) continue;
       session.within(tx, () => tryCommand(client, command));

@@ -7,13 +7,13 @@ import { processEndedMessage } from "./forwarder.ts";
 test("a pipeline does not wait for a slow shard, but its replies do", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b, c] = all.keys();
-  all.lives[1]?.clock.pause();
+  all.processes[1]?.clock.pause();
   const answers = all
     .connect(0)
     .pipeline(`INCRBY ${b} 1`, `INCRBY ${c} 2`, `INCRBY ${a} 3`, "PING");
-  assert.ok(await all.waits(answers));
+  assert.ok(await all.isPending(answers));
   assert.deepEqual(await all.connect(2).call(`MGET ${a} ${c}`), ["3", "2"]);
-  all.lives[1]?.clock.resume();
+  all.processes[1]?.clock.resume();
   assert.deepEqual(await answers, ["1", "2", "3", "PONG"]);
 });
 
@@ -22,7 +22,7 @@ test("a lost read fails, a lost write closes the connection, and later commands 
   const [, b] = all.keys();
   const reader = all.connect(0);
   const writer = all.connect(0);
-  all.lives[1]?.clock.pause();
+  all.processes[1]?.clock.pause();
   const lost = Promise.all([reader.call(`GET ${b}`), writer.call(`INCR ${b}`)]);
   await all.settle();
   all.kill(1);

@@ -17,7 +17,7 @@ const BYTES_MAX = 4 * 1024 * 1024;
 
 export interface ForwarderHost {
   readonly shards: Shards;
-  remoteOf(client: RespClient, number: number, shard: number): SessionProxy;
+  createSessionProxy(client: RespClient, number: number, shard: number): SessionProxy;
   /** Unregisters the proxied sessions of the coordinator with this number. */
   forget(number: number): void;
 }
@@ -71,7 +71,7 @@ export class Forwarder {
    * Like idle(), but does not wait if all in-flight commands are on `shard`, which keeps their
    * order.
    */
-  idleBeside(shard: number): Promise<void> | undefined {
+  idleExceptOn(shard: number): Promise<void> | undefined {
     return this.#onlyShard === shard ? undefined : this.idle();
   }
 
@@ -116,12 +116,12 @@ export class Forwarder {
    * Returns the client's proxied session on a shard. A new object means that the old session was
    * lost.
    */
-  guestOn(shard: number): SessionProxy {
+  sessionOn(shard: number): SessionProxy {
     const known = this.#remotes[shard];
     if (known !== undefined && !known.isLost) return known;
-    if (this.#host.shards.links.to(shard) === undefined) throw shardDownError(shard);
+    if (this.#host.shards.links.linkToken(shard) === undefined) throw shardDownError(shard);
     this.coordinator.reach(shard);
-    return (this.#remotes[shard] = this.#host.remoteOf(
+    return (this.#remotes[shard] = this.#host.createSessionProxy(
       this.#client,
       this.coordinator.client,
       shard,
@@ -132,7 +132,7 @@ export class Forwarder {
    * Sends a command whose reply goes straight to the connection, which must support placeholders.
    */
   forward(shard: number, command: SentCommand, isWrite: boolean): void {
-    const guest = this.guestOn(shard);
+    const guest = this.sessionOn(shard);
     const last = this.#run?.guest === guest ? this.#run : undefined;
     const expected = this.#client.connection.expect?.(last?.expected) as ReplyPlaceholder;
     const run = expected === last?.expected ? last : this.#newRun(guest, expected);
@@ -149,18 +149,18 @@ export class Forwarder {
   /** Sends a command and resolves with its reply. Rejects if the reply is lost. */
   ask(shard: number, command: Omit<SentCommand, "spec">, kind: BatchKind): Promise<Buffer> {
     this.#run = undefined;
-    return this.guestOn(shard).ask(command, this.#batchOptions(kind));
+    return this.sessionOn(shard).ask(command, this.#batchOptions(kind));
   }
 
   /** Like ask(), for one of the commands of an EXEC over several shards. */
   askInExec(shard: number, command: SentCommand): Promise<Buffer> {
     this.#run = undefined;
-    return this.guestOn(shard).ask(command, this.#batchOptions("commands", true));
+    return this.sessionOn(shard).ask(command, this.#batchOptions("commands", true));
   }
 
   /** Queues a command on a shard for the following EXEC. */
   queue(shard: number, command: Omit<SentCommand, "spec">): void {
-    this.guestOn(shard).send(command, this.#batchOptions("queued"));
+    this.sessionOn(shard).send(command, this.#batchOptions("queued"));
   }
 
   /**

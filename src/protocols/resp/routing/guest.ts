@@ -154,7 +154,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     this.client.router = {
       waits: parts.waits,
       shards: parts.shards,
-      spreadScript: (call, whole) => this.#runCrossShardScript(call, whole),
+      runCrossShardScript: (call, whole) => this.#runCrossShardScript(call, whole),
       run: (command, reply) => {
         if (this.#isClosed) return undefined;
         if (canSkipAdmission(this, command)) return this.#run(command, reply);
@@ -200,7 +200,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     for (const callback of this.#sentCallbacks.splice(0)) callback(false);
   }
 
-  closeSoon(): void {}
+  closeAfterReplies(): void {}
 
   isBlocked(): boolean {
     return false;
@@ -245,7 +245,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
       connection: this,
     }));
     applyClientContext(deputy, clientContextOf(this.client));
-    return (deputy.router ??= routerFor(deputy)).spreadScript(call, whole);
+    return (deputy.router ??= routerFor(deputy)).runCrossShardScript(call, whole);
   }
 
   #work(): void {
@@ -275,7 +275,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
       // Writes that are already in flight cause no invalidation, so the client must see them now.
       if (context.isTracking) this.client.session.seeNewest();
     }
-    const reached = this.#parts.routes.reached(version);
+    const reached = this.#parts.routes.whenVersion(version);
     if (reached !== undefined) this.#wait(reached);
     return true;
   }
@@ -298,7 +298,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
       name,
       spec,
       args,
-      counts: clients.stats.of(resolveSubcommand(spec, args).name),
+      counts: clients.stats.countsFor(resolveSubcommand(spec, args).name),
     };
     if (this.#kind === "queued") {
       if (client.queue instanceof MultiQueue) client.queue.add(command);

@@ -13,7 +13,7 @@ async function behind(t: TestContext) {
   await writer.pipeline(...keys.map((key) => `SET ${key} old`), "ZSET k old");
   const node = await ReplicaNode.start(t, all, 1);
   await writer.pipeline(...keys.map((key) => `SET ${key} new`), "ZSET k new");
-  const client = await node.connect(1, { routing: all.lives[1]?.routing });
+  const client = await node.connect(1, { routing: all.processes[1]?.routing });
   return { all, keys, node, client, gets: keys.map((key) => `GET ${key}`) };
 }
 
@@ -43,7 +43,7 @@ test("a replica with a different slot map leaves the read to the leader", async 
   const { all, keys, node, client, gets } = await behind(t);
   const connect = () => Promise.reject(new CronosError("UNAVAILABLE", "It was passed on"));
   const route = { connect, address: undefined, hasRows: true, isPartial: true, refresh: () => {} };
-  const leader = { ...route, catchUp: async () => true, showAll: async () => true };
+  const leader = { ...route, catchUp: async () => true, refreshAllShards: async () => true };
   const follower = await node.connect(0, { leader });
   assert.deepEqual(await follower.pipeline("READONLY", ...gets), ["OK", "old", "new", "old"]);
   await all.spreadOver(2);

@@ -32,7 +32,7 @@ const noConnection: ClientConnection = {
   isBlocked: () => false,
   push: () => {},
   whenSent: () => {},
-  closeSoon: () => {},
+  closeAfterReplies: () => {},
   destroy: () => {},
 };
 
@@ -72,12 +72,12 @@ export class RespReplicaReads implements RespStaleReads {
       read: (...[, version, context, name, args]) => {
         refresh();
         applyClientContext(reader, context);
-        return copies.keys.readOwn(reader.session, version, () => answer(name, args));
+        return copies.keys.readLocal(reader.session, version, () => answer(name, args));
       },
     });
   }
 
-  takes(client: RespClient, command: Omit<SentCommand, "name">): boolean {
+  accepts(client: RespClient, command: Omit<SentCommand, "name">): boolean {
     const { spec, args } = command;
     if (spec.group !== "document") return this.#shardOf(client, command) !== undefined;
     if (spec.keys === undefined) return true;
@@ -123,7 +123,7 @@ export class RespReplicaReads implements RespStaleReads {
     const [shard, other] = new Set(
       group === "zmap" ? this.#ownerOfMap(session.namespaceName) : ofKeys(),
     );
-    return shard !== undefined && other === undefined && links.to(shard) ? shard : undefined;
+    return shard !== undefined && other === undefined && links.linkToken(shard) ? shard : undefined;
   }
 
   #ownerOfMap(namespace: string): number[] {

@@ -8,7 +8,7 @@ test("a cross-shard command runs after the commands that were sent before it", a
   const holder = all.connect(2);
   await holder.call("BEGIN EXCLUSIVE");
   const answers = all.connect(0).pipeline(`INCR ${b}`, `MSET ${b} 5 ${c} 5`, `INCR ${b}`);
-  assert.ok(await all.waits(answers));
+  assert.ok(await all.isPending(answers));
   await holder.call("ROLLBACK");
   assert.deepEqual(await answers, ["1", "OK", "6"]);
 });
@@ -26,7 +26,7 @@ test("a command that fails on its shards leaves them unlocked and unchanged", as
 test("a command that loses a shard before its commit gets an ordinary error", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, , c] = all.keys();
-  all.lives[2]?.clock.pause();
+  all.processes[2]?.clock.pause();
   const mset = all.connect(0).call(`MSET ${a} 1 ${c} 1`);
   const exec = all.connect(1).pipeline("MULTI", `GET ${a}`, `INCR ${c}`, "EXEC");
   await all.settle();

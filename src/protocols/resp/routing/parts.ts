@@ -79,14 +79,14 @@ export class RoutingContext implements LocalShardSession {
 
   /** Whether the meta shard may need other shards for the documents of this command. */
   needsBuckets({ spec }: SentCommand): boolean {
-    return spec.group === "document" && this.shards.documents.hasAway;
+    return spec.group === "document" && this.shards.documents.hasRemoteBuckets;
   }
 
   /**
    * Runs a command's handler on one shard, and returns the reply or error reply. Rejects if the
    * reply is lost.
    */
-  async part(shard: number, command: SentCommand): Promise<Buffer> {
+  async runOnShard(shard: number, command: SentCommand): Promise<Buffer> {
     if (shard !== this.links.own) return this.forwarder.ask(shard, command, "parts");
     const { client } = this;
     const { transaction } = client.session;

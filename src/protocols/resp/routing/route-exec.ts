@@ -50,7 +50,7 @@ export function routeExec(
   const end = (): void => {
     endTracking?.();
     client.queue = undefined;
-    watches.clear(isSingleShard && attempt.isOfData ? shard : undefined);
+    watches.clear(isSingleShard && attempt.usesOnlyData ? shard : undefined);
   };
   const runRouted = (run: CrossShardHandler): Done => {
     client.queue = undefined;
@@ -69,7 +69,7 @@ export function routeExec(
       );
     }
     return runRouted(async () => {
-      if (!isSingleShard || !attempt.isOfData) return inSteps(attempt);
+      if (!isSingleShard || !attempt.usesOnlyData) return inSteps(attempt);
       const answer = await execOn(executor, shard, queue.commands);
       return answer.equals(otherShardReply) ? inSteps() : reply.raw(answer);
     });

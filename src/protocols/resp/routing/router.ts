@@ -85,7 +85,7 @@ export class Router implements CommandRouter {
     return this.#host.shards.waits;
   }
 
-  async spreadScript(call: ScriptCall, whole?: SingleShardScript): Promise<Buffer> {
+  async runCrossShardScript(call: ScriptCall, whole?: SingleShardScript): Promise<Buffer> {
     const { parts } = this.#executor.state;
     const { routes } = this.#host.shards;
     // Do not wait for a slot map change: the script is already routed, so the change may wait for
@@ -109,7 +109,7 @@ export class Router implements CommandRouter {
   }
 
   run(command: CountedCommand, reply: ReplyWriter): Done {
-    const { behind, routes, links } = this.#host.shards;
+    const { outdatedError: behind, routes, links } = this.#host.shards;
     if (behind !== undefined && !neverRefused.has(command.spec.name)) throw behind;
     checkAllNodesSupport(links, command);
     if (command.spec.group === "event") return this.#onEvents(command, reply);
@@ -201,9 +201,9 @@ export class Router implements CommandRouter {
   #onDocuments(command: CountedCommand, reply: ReplyWriter): Done {
     const { parts } = this.#executor.state;
     const buckets = (this.#buckets ??= new BucketRouter());
-    const route = buckets.placeOf(parts, command);
+    const route = buckets.routeOf(parts, command);
     const { shard, isNarrow } = route;
-    const isList = command.spec.name === "BUCKET.CURSORS" && buckets.isSpread;
+    const isList = command.spec.name === "BUCKET.CURSORS" && buckets.usesSeveralShards;
     const isOfMeta = shard === META_SHARD && (!isNarrow || this.#lastRoute !== "bucket");
     const ready =
       (isList || buckets.hasChanged(route) ? this.#waitForRoute("all") : undefined) ??
@@ -247,9 +247,9 @@ export class Router implements CommandRouter {
     // Notification holds cover neither undeclared keys nor the later writes of a blocking command.
     if (usesOtherKeys || command.spec.flags.includes("blocking")) {
       if (!forwarder.mayOvertake(shard)) return undefined;
-      return forwarder.idleBeside(shard) ?? localWritesSettled(this.#client);
+      return forwarder.idleExceptOn(shard) ?? localWritesSettled(this.#client);
     }
-    return this.#awaitsScript ? forwarder.idleBeside(shard) : undefined;
+    return this.#awaitsScript ? forwarder.idleExceptOn(shard) : undefined;
   }
 
   /**
@@ -264,7 +264,7 @@ export class Router implements CommandRouter {
     const { version } = routes.map;
     return this.#onShard(shard, command, reply)?.catch(async (error: unknown) => {
       if (!isMapOutdated(error)) throw error;
-      await routes.reached(version + 1);
+      await routes.whenVersion(version + 1);
       if (this.#executor.existingState !== before || routes.map.version === version) throw error;
       return this.run(command, reply);
     });
@@ -282,9 +282,9 @@ export class Router implements CommandRouter {
       if (starting) return this.#retryAfter(starting, command, reply);
     }
     if (shard === links.own) return this.#executor.runLocally(command, reply);
-    client.tracking?.ran(spec, args);
+    client.tracking?.afterCommand(spec, args);
     if (spec.name === "SERIES.STREAM") {
-      client.hasFeeds = forwarder.guestOn(shard).isSubscribed = true;
+      client.hasFeeds = forwarder.sessionOn(shard).isSubscribed = true;
     }
     const mayFollow = client.replyMode === "on" && client.connection.expect !== undefined;
     if (mayFollow && !spec.flags.includes("blocking")) {
@@ -341,7 +341,7 @@ export class Router implements CommandRouter {
     try {
       await runCommand(client, command, reply);
     } finally {
-      void this.#host.shards.links.heard().then(() => before?.fill(Buffer.alloc(0), 1));
+      void this.#host.shards.links.awaitDelivery().then(() => before?.fill(Buffer.alloc(0), 1));
     }
   }
 

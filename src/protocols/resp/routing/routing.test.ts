@@ -21,7 +21,7 @@ test("EVENT.TAKE waits on the meta shard, and unsent deliveries are requeued", a
   const admin = all.connect(2);
   const take = "EVENT.TAKE t GROUP g BLOCK 0";
   const waiting = first.call(take);
-  assert.ok(await all.waits(waiting));
+  assert.ok(await all.isPending(waiting));
   assert.equal(await admin.call("CLIENT UNBLOCK 65"), "1");
   assert.equal(await waiting, undefined);
   first.pause();

@@ -98,7 +98,7 @@ export class Routing implements RespRouting, RouterHost {
     return this.shared.ports[shard];
   }
 
-  isElsewhere(id: number): boolean {
+  isRemoteClient(id: number): boolean {
     return this.shards.links.others.includes(id % SHARDS_MAX);
   }
 
@@ -107,18 +107,18 @@ export class Routing implements RespRouting, RouterHost {
   }
 
   /** Creates the proxy for a client's session on a shard. The link to that shard must be up. */
-  remoteOf(client: RespClient, number: number, shard: number): SessionProxy {
+  createSessionProxy(client: RespClient, number: number, shard: number): SessionProxy {
     const service = this.#service;
     const remote = new SessionProxy(
       client,
       {
         take: (batch) => {
           this.shards.holds.flush(shard);
-          service.tell(shard, "take", number, batch);
+          service.notify(shard, "take", number, batch);
         },
-        read: (bytes) => service.tell(shard, "read", number, bytes),
-        cancel: (why) => service.tell(shard, "cancel", number, why),
-        sent: () => service.tell(shard, "sent", number),
+        read: (bytes) => service.notify(shard, "read", number, bytes),
+        cancel: (why) => service.notify(shard, "cancel", number, why),
+        sent: () => service.notify(shard, "sent", number),
       },
       must(this.#slabs[shard]),
     );
@@ -141,14 +141,15 @@ export class Routing implements RespRouting, RouterHost {
     const isThere = (): boolean => guests.get(client) === guest;
     const output = {
       replies: (bytes: Buffer, ends: readonly number[]): void => {
-        if (isThere()) service.tell(from, "replies", client, bytes, ends);
+        if (isThere()) service.notify(from, "replies", client, bytes, ends);
       },
-      abort: (): void => void (isThere() && service.tell(from, "abort", client)),
+      abort: (): void => void (isThere() && service.notify(from, "abort", client)),
       publish: (message: OutgoingPubSubMessage): void =>
-        service.tell(from, "publish", client, message),
-      push: (bytes: Buffer): void => void (isThere() && service.tell(from, "push", client, bytes)),
+        service.notify(from, "publish", client, message),
+      push: (bytes: Buffer): void =>
+        void (isThere() && service.notify(from, "push", client, bytes)),
       consumes: (all: readonly NamespacedConsumedTopic[]): void => {
-        if (isThere()) service.tell(from, "consumes", client, all);
+        if (isThere()) service.notify(from, "consumes", client, all);
       },
     };
     const parts = { server: this.#server, routes, branch, slab: must(this.#slabs[links.own]) };

@@ -41,7 +41,7 @@ export function applyClientContext(client: RespClient, context: ClientContext): 
   const account = client.server.engine.users.find(context.user);
   // A deleted user may run no commands.
   client.authenticated = account !== undefined;
-  if (account !== undefined) client.become(account);
+  if (account !== undefined) client.switchUser(account);
   client.name = context.name;
   client.cursorHome = context.cursorHome;
   client.version = context.version;
@@ -64,7 +64,7 @@ export function canSkipAdmission(
   { spec }: SentCommand,
 ): boolean {
   if (spec.group === "document") return false;
-  return branch.admission.isCalm(version) && spec.group !== "event" && spec.name !== "exec";
+  return branch.admission.canSkipAdmit(version) && spec.group !== "event" && spec.name !== "exec";
 }
 
 /**
@@ -88,7 +88,7 @@ export function runWhenAdmitted(
     return run();
   };
   const admit = (): void | Promise<void> => {
-    if (branch.admission.isCalm(version)) return checked();
+    if (branch.admission.canSkipAdmit(version)) return checked();
     const need = needOf(commands, version);
     const isOfOtherData = need.keys?.length === 0 && need.entries === undefined;
     const willFail = need.keys !== undefined && !hasNamespace(client);

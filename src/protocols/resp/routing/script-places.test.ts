@@ -48,13 +48,13 @@ test("a script may use undeclared keys of any shard, also in MULTI and BEGIN", a
 test("a script waits for an undeclared key that a transaction holds", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
-  all.lives[1]?.clock.pause();
+  all.processes[1]?.clock.pause();
   const writing = all.connect(0).call(`MSET ${b} 10 ${c} 10`);
-  assert.equal(await all.waits(writing), true);
+  assert.equal(await all.isPending(writing), true);
   const command = ["EVAL", counting, "1", `{${c}}x`, c];
   const scripts = [0, 2].map((shard) => all.connect(shard).call(command));
-  assert.equal(await all.waits(Promise.race(scripts)), true);
-  all.lives[1]?.clock.resume();
+  assert.equal(await all.isPending(Promise.race(scripts)), true);
+  all.processes[1]?.clock.resume();
   assert.deepEqual((await all.until(Promise.all(scripts))).sort(), ["11", "12"]);
   assert.equal(await all.connect(0).call(`GET {${c}}x`), "2");
 });

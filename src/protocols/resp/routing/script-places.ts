@@ -65,7 +65,7 @@ export function checkIsLocal(
     if (command.spec.readsOtherKeys?.(command.args) === true) throw new OtherShardError();
     const all = keyArguments(command);
     if (all.some((key) => map.ownerOf(keySlot(key)) !== own)) throw new OtherShardError();
-    if (branch.admission.isCalm(map.version)) return;
+    if (branch.admission.canSkipAdmit(map.version)) return;
     const admitted = session.namespaceName === declared.namespace ? declared.keys : [];
     const databases = otherDatabases(command);
     branch.admission.require({ ...need, keys: all.map(keyFromBytes), databases }, admitted);

@@ -61,13 +61,13 @@ export class SharedClients {
       get isOn() {
         return monitored.size > 0;
       },
-      show: (line) => monitored.forEach((other) => service.tell(other, "show", line)),
+      show: (line) => monitored.forEach((other) => service.notify(other, "show", line)),
       toggled: () =>
-        links.others.forEach((each) => service.tell(each, "monitored", monitors.isOwn)),
+        links.others.forEach((each) => service.notify(each, "monitored", monitors.hasLocalClients)),
     };
     links.onUp((other) => {
       this.#join(other);
-      service.tell(other, "monitored", monitors.isOwn);
+      service.notify(other, "monitored", monitors.hasLocalClients);
     });
     links.onDown((other) => monitored.delete(other));
   }
@@ -76,7 +76,7 @@ export class SharedClients {
   listensAt(port: ShardPort): Promise<void> {
     this.ports[this.#links.own] = port;
     for (const other of this.#links.others) this.#join(other);
-    return this.#links.heard();
+    return this.#links.awaitDelivery();
   }
 
   /** Applies already validated settings in all processes. */
@@ -86,17 +86,17 @@ export class SharedClients {
   }
 
   invalidate(id: number, keys: readonly Key[] | undefined): void {
-    this.#service.tell(id % SHARDS_MAX, "invalidate", id, keys);
+    this.#service.notify(id % SHARDS_MAX, "invalidate", id, keys);
   }
 
   /** Fetches the position of a SCAN cursor from the process that issued it. */
   async placeOf(cursor: number, of: Key): Promise<Key> {
     const process = cursor % SHARDS_MAX;
-    if (cursor <= 0 || this.#links.to(process) === undefined) return "";
+    if (cursor <= 0 || this.#links.linkToken(process) === undefined) return "";
     return this.#service.call(process, "placeOf", cursor, of);
   }
 
   #join(other: number): void {
-    this.#service.tell(other, "joined", this.ports[this.#links.own], [...this.#settings]);
+    this.#service.notify(other, "joined", this.ports[this.#links.own], [...this.#settings]);
   }
 }

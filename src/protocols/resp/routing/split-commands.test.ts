@@ -89,7 +89,7 @@ for (const seed of seeds(3, 100)) {
     assert.deepEqual(await ask(source, "GET {b}7"), ["-ASK 3300 127.0.0.1:5486"]);
     assert.deepEqual(all.keyCounts(), [600, 0]);
     assert.deepEqual(await ask(owner, "ASKING", "GET {b}599"), ["OK", "599"]);
-    await all.until(changed.then(() => balancer.reached()));
+    await all.until(changed.then(() => balancer.whenReached()));
     assert.deepEqual(await ask(source, "GET {b}7"), ["-MOVED 3300 127.0.0.1:5486"]);
     assert.deepEqual(all.keyCounts(), [0, 600]);
   });

@@ -33,7 +33,7 @@ export async function runCrossShardBlocking(
   const run = (work: CrossShardWork) => work.complete(keyNames(command), handle);
   client.cancelWait = (why) => (ended.why = why);
   const deferred = await shards.routes
-    .pass(() => runAcrossShards(coordinator, { plan }, run))
+    .runRouted(() => runAcrossShards(coordinator, { plan }, run))
     .finally(() => (client.cancelWait = undefined));
   if (deferred !== undefined) {
     writer.take();

@@ -28,7 +28,7 @@ test("EXEC does and publishes nothing if a key of another shard has changed", as
   await other.call(`SET ${c} 1`);
   assert.equal(await exec("changed"), undefined);
   await client.call(`WATCH ${c}`);
-  all.lives[2]?.host.cut();
+  all.processes[2]?.host.cut();
   await all.time.advance(100);
   assert.equal(await exec("unknown"), undefined);
   await client.call(`WATCH ${c}`);
@@ -56,11 +56,11 @@ test("EXEC does nothing if the shard of a watched key restarts while it waits", 
   await client.call(`WATCH ${b}`);
   await all.connect(0).call(`SET ${b} other`);
   // Shard 2 is locked first, so the EXEC waits there before it asks shard 1 about the watch.
-  all.lives[2]?.clock.pause();
+  all.processes[2]?.clock.pause();
   const exec = client.pipeline("MULTI", `SET ${b} mine`, `SET ${c} mine`, "EXEC");
-  assert.equal(await all.waits(exec), true);
+  assert.equal(await all.isPending(exec), true);
   await all.restart(1);
-  all.lives[2]?.clock.resume();
+  all.processes[2]?.clock.resume();
   assert.equal((await all.until(exec)).at(-1), undefined);
   assert.deepEqual(await client.call(`MGET ${b} ${c}`), ["other", undefined]);
 });

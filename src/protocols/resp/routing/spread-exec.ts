@@ -57,7 +57,7 @@ export class CrossShardExec {
   /** The namespace id of each command. The value is arbitrary if the namespace does not exist. */
   readonly namespaceIds: number[] = [];
   /** Whether all commands access only data, and none concerns the connection or the server. */
-  isOfData = true;
+  usesOnlyData = true;
   /** Whether the queue must run command by command, even if all its keys are on this shard. */
   needsSteps = false;
   /** Whether the queue has scripts or event changes, which may turn out to need more shards. */
@@ -78,7 +78,7 @@ export class CrossShardExec {
     if (this.#usesBuckets) this.plan.addBuckets();
     let name = client.session.namespaceName;
     // The id is undefined if the namespace does not exist, in which case its commands fail.
-    let id = coordinator.idOf(name);
+    let id = coordinator.namespaceIdOf(name);
     for (const [at, command] of commands.entries()) {
       const place = this.#routeOf(command);
       const assumed = this.#predicted.get(at)?.[0];
@@ -86,8 +86,8 @@ export class CrossShardExec {
       if (assumed !== undefined) {
         name = assumed.name;
         id = typeof assumed.id === "number" ? assumed.id : undefined;
-      } else if (selected !== undefined && coordinator.idOf(selected) !== undefined) {
-        id = coordinator.idOf(selected);
+      } else if (selected !== undefined && coordinator.namespaceIdOf(selected) !== undefined) {
+        id = coordinator.namespaceIdOf(selected);
         name = selected;
       }
       this.namespaceIds.push(id ?? 0);
@@ -105,7 +105,7 @@ export class CrossShardExec {
       const isData = place.startsWith("key") || place === "map" || place === "meta";
       this.plan.isWrite ||= isData && isWrite(command);
       const isStep = assumed !== undefined || command.spec.readsOtherKeys?.(command.args) === true;
-      this.isOfData &&= isData && !isStep;
+      this.usesOnlyData &&= isData && !isStep;
       this.needsSteps ||=
         switchesNamespace(command) || isStep || place === "all" || place === "shared";
     }
@@ -175,7 +175,7 @@ export class CrossShardExec {
     for (const [at, command] of this.#commands.entries()) {
       replies[at] = await (replies[at] ?? this.#step(command));
     }
-    if (this.needsSteps) await links.heard();
+    if (this.needsSteps) await links.awaitDelivery();
     reply.version = client.version;
     reply.array(replies.length);
     for (const each of replies) reply.raw(each as Buffer);
@@ -246,7 +246,7 @@ export class CrossShardExec {
   async #defer(command: CountedCommand): Promise<Buffer> {
     const parts = this.#parts;
     if (changesEvents(command) && !parts.shards.topics.places.runsEarlierRelease(META_SHARD)) {
-      tryOrUndefined(() => new DeferredCommand(parts, command).mention());
+      tryOrUndefined(() => new DeferredCommand(parts, command).registerTopics());
     }
     // Count it as a write, so that the keys stay locked and consistent with what it reads at
     // commit.

@@ -54,7 +54,7 @@ export function runCrossShardScript(parts: RoutingContext, call: ScriptCall): Pr
     const keys = new LockPlan(coordinator);
     keys.isWrite = !call.isReadOnly;
     if (call.keys.length === 0) keys.addShard(META_SHARD);
-    return keys.addKeys(coordinator.idOf(client.session.namespaceName) ?? 0, call.keys);
+    return keys.addKeys(coordinator.namespaceIdOf(client.session.namespaceName) ?? 0, call.keys);
   };
   const run = (work: CrossShardWork) => new CrossShardScript(parts, work, call).complete(seed);
   // The script may have run SELECT, so other shards need the client's context again.
@@ -151,7 +151,7 @@ class CrossShardScript implements ScriptHost {
     const convert = (result: Value, version: RespVersion): Buffer => {
       if (this.#next !== undefined) throw endOfRun;
       return captureReply(client, (reply) => {
-        if (writeResult(result, reply, version)) clients.stats.of(this.#call.name).failed++;
+        if (writeResult(result, reply, version)) clients.stats.countsFor(this.#call.name).failed++;
       }) as Buffer;
     };
     try {
@@ -227,7 +227,8 @@ class CrossShardScript implements ScriptHost {
     const { client, coordinator } = parts;
     if (isDeferredToCommit(parts, command)) return this.#changeEvents(command);
     const place = routeOfCommand(command);
-    const id = place === "map" ? coordinator.idOf(client.session.namespaceName) : undefined;
+    const id =
+      place === "map" ? coordinator.namespaceIdOf(client.session.namespaceName) : undefined;
     const isNewMap = id !== undefined && !found.maps.has(id);
     const isNewBucket = !found.usesBuckets && parts.needsBuckets(command);
     found.usesBuckets ||= isNewBucket;
@@ -250,7 +251,7 @@ class CrossShardScript implements ScriptHost {
     const shard = place === "map" ? parts.ownerOfMap : META_SHARD;
     await coordinator.join(shard);
     coordinator.use(shard, isWrite(command));
-    return parts.part(shard, command);
+    return parts.runOnShard(shard, command);
   }
 
   /**
@@ -266,8 +267,8 @@ class CrossShardScript implements ScriptHost {
       const deferred = new DeferredCommand(this.#parts, command, this.#work.found);
       return await captureReply(client, (reply) => {
         const isIgnored = command.spec.name === "EVENT.PUBLISH" && ignoresReceipts(script);
-        if (isIgnored && coordinator.isLocked) return deferred.blindly(reply);
-        return isOfMeta && coordinator.isLocked ? deferred.foresee(reply) : deferred.queue(reply);
+        if (isIgnored && coordinator.isLocked) return deferred.queueUnchecked(reply);
+        return isOfMeta && coordinator.isLocked ? deferred.predict(reply) : deferred.queue(reply);
       });
     } catch (error) {
       if (!failsTransaction(error) && coordinator.failure === undefined) return errorReply(error);

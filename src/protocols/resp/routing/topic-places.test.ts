@@ -9,7 +9,7 @@ test("a pipeline shares records on its topic's shard, and needs no meta shard", 
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   const client = world.all.connect(2);
-  world.all.lives[0]?.clock.pause();
+  world.all.processes[0]?.clock.pause();
   const before = world.all.engine(1).durableRows.index;
   await world.done(Promise.all(Array.from({ length: 100 }, (_, n) => client.call(publish(n)))));
   assert.ok(world.all.engine(1).durableRows.index - before < 10);

@@ -31,7 +31,7 @@ export function shardOfTopic(
   const { shards, coordinator, client } = parts;
   if (coordinator.isOpen) return undefined;
   const ofTopic = (): number => {
-    const namespaceId = coordinator.idOf(client.session.namespaceName);
+    const namespaceId = coordinator.namespaceIdOf(client.session.namespaceName);
     return namespaceId === undefined
       ? META_SHARD
       : shards.topics.ownerOf(namespaceId, String(args[0]));
@@ -94,7 +94,7 @@ export function canChangeEventsLocally(
   if (deliveryCommands.has(spec.name)) {
     const ids =
       spec.name === "EVENT.ACK" && !isKeyword(args[1], "RESULT") ? args : args.slice(0, 1);
-    return !ids.some((id) => topics.isDeliveryAway(String(id)));
+    return !ids.some((id) => topics.isDeliveryRemote(String(id)));
   }
   if (links.own !== META_SHARD && mayBeAudited(command)) return false;
   const id = tryOrUndefined(() => session.namespace.id);
@@ -111,7 +111,7 @@ export function isDeferredToCommit(parts: TopicRoutingContext, command: SentComm
   if (!changesEvents(command) || topics.places.runsEarlierRelease(META_SHARD)) return false;
   if (!parts.changesTree) return true;
   // Changes to a topic on the meta shard must stay in order with changes to its namespace.
-  const id = coordinator.idOf(client.session.namespaceName);
+  const id = coordinator.namespaceIdOf(client.session.namespaceName);
   const name = String(command.args[0]);
   const topic = id === undefined ? undefined : topics.places.find(id, name);
   if (topicCommands.has(command.spec.name)) return topic !== undefined && isRemoteTopic(topic);

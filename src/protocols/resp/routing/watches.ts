@@ -50,9 +50,9 @@ export class Watches {
     const replies = await runPerShard(coordinator, items, async (shard, args) => {
       await parts.links.whenUp(shard);
       if (shard !== parts.links.own && !this.#sessions.has(shard)) {
-        this.#sessions.set(shard, parts.forwarder.guestOn(shard));
+        this.#sessions.set(shard, parts.forwarder.sessionOn(shard));
       }
-      return parts.part(shard, { ...command, args });
+      return parts.runOnShard(shard, { ...command, args });
     });
     const all = replies.map(({ result }) => result);
     return firstError(all) ?? (all[0] as Buffer);

@@ -24,7 +24,7 @@ export function scriptCallOf(
   // MONITOR shows a script before its commands.
   if (monitors.isOn) {
     const shown = { name: Buffer.from(name), spec: { flags: [] }, args };
-    monitors.tell(client.remoteAddress, shown, session.namespaceName);
+    monitors.reportCommand(client.remoteAddress, shown, session.namespaceName);
   }
   const { script, count } = findScript(client, name, args);
   const isReadOnlyForm = name.endsWith("_ro");

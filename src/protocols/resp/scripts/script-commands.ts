@@ -107,7 +107,7 @@ export class ScriptCommands implements ScriptHost {
     for (let at = 1; at < words.length; at++) args[at - 1] = bytesOf(words[at] as string);
     const named = resolveSubcommand(spec, args);
     if (named.subcommands !== undefined && args.length > 0) return undefined;
-    return { name, spec, args, counts: clients.stats.of(named.name), isOfScript: true };
+    return { name, spec, args, counts: clients.stats.countsFor(named.name), isOfScript: true };
   }
 
   /**

@@ -51,7 +51,7 @@ export class OtlpLineConverter {
   }
 
   /** Yields the lines for an encoded request. Throws INVALID_ARGUMENT. */
-  of(bytes: Buffer): LineGenerator {
+  convert(bytes: Buffer): LineGenerator {
     const request = { name: "Body", type: "Request", bytes };
     return this.#linesIn(request, { metric: "", tags: new Map() });
   }

@@ -68,7 +68,7 @@ async function exportMetrics(
   if (!Buffer.isBuffer(body)) return failure(body.status, body.error ?? "", sent);
   const metrics = new OtlpLineConverter(isJson ? jsonEncoding : protobufEncoding, drops);
   const lines = await collectLines(
-    metrics.of(isJson ? normalizeToUtf8(body) : body),
+    metrics.convert(isJson ? normalizeToUtf8(body) : body),
     request.signal,
   );
   const wanted = { database, policy: request.query.get("rp") ?? "", lines, isUnordered: true };

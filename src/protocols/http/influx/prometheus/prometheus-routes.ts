@@ -140,6 +140,6 @@ function runSelect(
   access.authorizeQuery(caller, statements, { database, client });
   const policy = query.get("rp") ?? "";
   const asked = { database, policy, isReadOnly: true, chunkRows: PIECE_ROWS, signal };
-  const asker = access.askerOf(caller, client);
+  const asker = access.queryCallerOf(caller, client);
   return encodeReadResponse(queries.run({ ...asked, statements, text, asker }));
 }
