@@ -12,7 +12,7 @@ import type { Browser } from "playwright-core";
 import { shopPages } from "../test/console/shop-pages.ts";
 import { startShop } from "../test/console/shop.ts";
 import type { Shop } from "../test/console/shop.ts";
-import { startBrowser, ConsoleDriver } from "../test/console/visitor.ts";
+import { startBrowser, ConsoleDriver } from "../test/console/console-driver.ts";
 import { formatMeasurement, median } from "./support/figures.ts";
 import { formatMachine, describeMachine } from "./support/machine.ts";
 import { markdownTable } from "./support/results.ts";

@@ -20,7 +20,7 @@
 import { parseArgs } from "node:util";
 import { measureForwardingCost } from "../src/cli/bench/forwarding-cost.ts";
 import type { CommandCpuCost, ForwardingCost } from "../src/cli/bench/forwarding-cost.ts";
-import type { BenchServerAddresses } from "../src/cli/bench/own-server.ts";
+import type { BenchServerAddresses } from "../src/cli/bench/temporary-server.ts";
 import { waitForStableShards } from "../src/cli/bench/shard-layout.ts";
 import { BENCH_KEY_COUNT, transactionWorkload } from "../src/cli/bench/shard-loads.ts";
 import { moveUnderLoad } from "../src/cli/bench/shard-move.ts";

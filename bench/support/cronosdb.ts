@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { must } from "../../src/base/assert.ts";
 import type { BenchOptions, BenchProfile } from "../../src/cli/bench/bench-options.ts";
 import type { BenchResult } from "../../src/cli/bench/bench-result.ts";
-import type { BenchServerAddresses } from "../../src/cli/bench/own-server.ts";
+import type { BenchServerAddresses } from "../../src/cli/bench/temporary-server.ts";
 import { ServerProcess, runCommand } from "../../test/support/server-process.ts";
 import { serverProgram, thisCheckout } from "./checkout.ts";
 import type { Measurements } from "./figures.ts";

@@ -1,7 +1,7 @@
 /** Fills a server with data of each kind, as its usual clients would. */
 import { RespLink } from "../../src/cli/transfer/resp-link.ts";
 import { runInfluxQuery } from "../../src/cli/transfer/series-schema.ts";
-import { TransferHttpClient } from "../../src/cli/transfer/server-link.ts";
+import { TransferHttpClient } from "../../src/cli/transfer/transfer-http-client.ts";
 import { connect } from "../../src/client/connect.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import type { ServerProcess } from "../../test/support/server-process.ts";

@@ -1,6 +1,6 @@
 /** Runs InfluxQL statements through the /query endpoint. */
 import { ApiError, linesOf, readServerSentEvents, request, serverUrl } from "./request.ts";
-import type { StatementResult } from "./series-answers.ts";
+import type { StatementResult } from "./series-results.ts";
 
 export interface InfluxQuery {
   readonly text: string;

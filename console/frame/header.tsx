@@ -6,7 +6,7 @@ import { navigate, pageUrl, currentPage } from "../state/address.ts";
 import { currentTime } from "../state/clock.ts";
 import { logOut, session } from "../state/session.ts";
 import { useShortcuts } from "../state/shortcuts.ts";
-import { formatDuration } from "../text/figures.ts";
+import { formatDuration } from "../text/numbers.ts";
 import { zoneCityName, formatUtcOffset, viewerZone } from "../text/times.ts";
 import { GoToDialog } from "./finder.tsx";
 import { detailPages } from "./screens.ts";

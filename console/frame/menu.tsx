@@ -3,7 +3,7 @@ import { Fragment } from "preact";
 import { pageUrl, currentPage } from "../state/address.ts";
 import { useApiPoll } from "../state/poll.ts";
 import { session } from "../state/session.ts";
-import { formatCount } from "../text/figures.ts";
+import { formatCount } from "../text/numbers.ts";
 import { allowedScreens, detailPages } from "./screens.ts";
 
 export function Menu() {

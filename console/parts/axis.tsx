@@ -12,7 +12,7 @@ import { now, currentTime } from "../state/clock.ts";
 import { usePoll } from "../state/poll.ts";
 import type { Poll } from "../state/poll.ts";
 import { hasPermission } from "../state/session.ts";
-import { formatCount, formatRate } from "../text/figures.ts";
+import { formatCount, formatRate } from "../text/numbers.ts";
 import { ratePerSecond, rateScale } from "../text/rate-scale.ts";
 import { linearAxis, logAxis, axisPosition, ticksOf } from "../text/time-scale.ts";
 import type { Axis } from "../text/time-scale.ts";

@@ -1,7 +1,7 @@
 /** A line chart over time. Lines differ in dash pattern as well as in colour. */
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
-import { formatDuration, formatChartValue, scaleLabels } from "../text/figures.ts";
+import { formatDuration, formatChartValue, scaleLabels } from "../text/numbers.ts";
 import { tickLabel, formatTime } from "../text/times.ts";
 import { useWidth } from "./use-width.ts";
 

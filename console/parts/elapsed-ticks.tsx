@@ -1,6 +1,6 @@
 /** The labels of a linear time axis: its start, and the time since then. */
 import { now } from "../state/clock.ts";
-import { formatDuration } from "../text/figures.ts";
+import { formatDuration } from "../text/numbers.ts";
 import { formatShortTime } from "../text/times.ts";
 
 export function ElapsedTicks({ from, length }: { readonly from: number; readonly length: number }) {

@@ -8,7 +8,7 @@ import type { Params } from "../state/address.ts";
 import { now } from "../state/clock.ts";
 import { useShortcuts } from "../state/shortcuts.ts";
 import { formatRelativeTime, formatTime } from "../text/times.ts";
-import { parseDuration, parseTime, timeInputExamples } from "../text/typed-times.ts";
+import { parseDuration, parseTime, timeInputExamples } from "../text/parse-time.ts";
 
 const TYPING_MS = 250;
 

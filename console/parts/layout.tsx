@@ -4,7 +4,7 @@ import { useEffect } from "preact/hooks";
 import { NO_RESPONSE_CODE } from "../api/request.ts";
 import type { ApiError } from "../api/request.ts";
 import type { Poll } from "../state/poll.ts";
-import { formatCount } from "../text/figures.ts";
+import { formatCount } from "../text/numbers.ts";
 import { Button } from "./button.tsx";
 
 interface Titled {

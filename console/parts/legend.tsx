@@ -3,7 +3,7 @@ import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import type { Timeline } from "../api/timeline-pages.ts";
 import { currentUrlWith, replaceUrl } from "../state/address.ts";
-import { formatCount, formatRate, sum } from "../text/figures.ts";
+import { formatCount, formatRate, sum } from "../text/numbers.ts";
 import { ratePerSecond } from "../text/rate-scale.ts";
 import { chosenAxis, timelineStateLabels, timelineStates } from "./axis.tsx";
 import { ToggleGroup } from "./button.tsx";

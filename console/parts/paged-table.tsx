@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { PagedList } from "../state/paging.ts";
 import { usePoll } from "../state/poll.ts";
-import { formatCount } from "../text/figures.ts";
+import { formatCount } from "../text/numbers.ts";
 import { Button } from "./button.tsx";
 import { EmptyState, Loading, ErrorMessage } from "./layout.tsx";
 import { Table } from "./table.tsx";

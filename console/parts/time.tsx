@@ -1,6 +1,6 @@
 /** Displays times in the viewer's time zone, with UTC in the tooltip. */
 import { now, currentTime } from "../state/clock.ts";
-import { formatDuration } from "../text/figures.ts";
+import { formatDuration } from "../text/numbers.ts";
 import { formatRelativeTime, isHeldDueTime, formatShortTime, formatTime } from "../text/times.ts";
 import { LATE_MS } from "../pages/groups/diagnosis.ts";
 

@@ -2,10 +2,10 @@
  * Displays a payload or stored value. It is always shown as plain text, never as links or markup.
  */
 import { useSignal } from "@preact/signals";
-import { download } from "../state/take-away.ts";
+import { download } from "../state/copy-and-download.ts";
 import { bytesOf, hexDump } from "../text/bytes.ts";
 import type { Bytes } from "../text/bytes.ts";
-import { formatBytes } from "../text/figures.ts";
+import { formatBytes } from "../text/numbers.ts";
 import { indentJson, isJson } from "../text/json-text.ts";
 import { Button, ToggleGroup } from "./button.tsx";
 import { Code, Section } from "./layout.tsx";

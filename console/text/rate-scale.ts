@@ -2,7 +2,7 @@
  * The heights of the bars on the time axis. Bins differ in width, so a bar is a rate and not a
  * count. The scale is logarithmic, so that a burst does not hide the ordinary load beside it.
  */
-import { formatApproximate, rateUnit } from "./figures.ts";
+import { formatApproximate, rateUnit } from "./numbers.ts";
 
 /** The number of powers of ten between the bottom and the top of a lane. */
 const DECADES = 3;

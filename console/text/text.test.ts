@@ -10,7 +10,7 @@ import {
   formatRate,
   scaleLabels,
   formatBytes,
-} from "./figures.ts";
+} from "./numbers.ts";
 import { formatFilterLine, parseFilterLine, parseTags } from "./filter-line.ts";
 import { indentJson, splitJsonMembers, buildJsonObject } from "./json-text.ts";
 import { linearAxis, logAxis, axisPosition, ticksOf } from "./time-scale.ts";
@@ -21,7 +21,7 @@ import {
   formatUtcOffset,
   tickLabel,
 } from "./times.ts";
-import { formatExactDuration, parseDuration, parseTime } from "./typed-times.ts";
+import { formatExactDuration, parseDuration, parseTime } from "./parse-time.ts";
 import { seeds } from "../../test/support/torture.ts";
 
 const now = Date.UTC(2030, 0, 9, 12);

@@ -1,5 +1,5 @@
 /** Formats times, in the viewer's time zone unless another zone is given. */
-import { formatDuration } from "./figures.ts";
+import { formatDuration } from "./numbers.ts";
 
 const DAY_MS = 86_400_000;
 const HELD_AT = Date.UTC(9999, 11, 31);

@@ -1,7 +1,7 @@
 /**
  * Builds invalid-argument errors for all interfaces, such as "Invalid body.id 7: expected string".
  */
-import { truncateValue } from "./begin-of.ts";
+import { truncateValue } from "./truncate-value.ts";
 import { CronosError } from "./errors.ts";
 import { nearestName } from "./nearest-name.ts";
 

@@ -3,7 +3,7 @@
  * without a prototype, a revoked proxy, or an error whose getters throw.
  */
 import { isError } from "./any-realm.ts";
-import { truncateValue } from "./begin-of.ts";
+import { truncateValue } from "./truncate-value.ts";
 import { tryOrUndefined } from "./or-undefined.ts";
 
 const CAUSES_MAX = 4;

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import * as http from "node:http";
 import { systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import { HttpClientResponse } from "./http-answer.ts";
+import { HttpClientResponse } from "./http-client-response.ts";
 import { urlWithoutCredentials, parseServerUrl } from "./http-target.ts";
 import type { Login } from "./http-target.ts";
 import {
@@ -15,7 +15,7 @@ import {
   KEEP_ALIVE_MS,
   ConnectionError,
   describeConnectionError,
-} from "./no-connection.ts";
+} from "./connection-error.ts";
 
 const IDLE_TIMEOUT_MS = 300_000;
 const REDIRECTS_MAX = 5;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ShellMachine } from "../../test/support/shell-machine.ts";
 import { createProgram } from "./program.ts";
-import { builtinCommands } from "./shell/words.ts";
+import { builtinCommands } from "./shell/builtin-commands.ts";
 
 test("createProgram() has a subcommand for each built-in command, and no duplicate names", () => {
   const program = createProgram("1", { machine: new ShellMachine(), exit: () => {} });

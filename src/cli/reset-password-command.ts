@@ -26,7 +26,7 @@ export function resetPasswordCommand(): Command {
 }
 
 async function resetPassword(dataDir: string, user: string): Promise<number> {
-  const { resetUserPassword: letIn } = await import("./reset-password/let-in.ts");
+  const { resetUserPassword: letIn } = await import("./reset-password/reset-password.ts");
   const warn = (message: string): void => void process.stderr.write(`cronosdb: ${message}\n`);
   try {
     const given = await pipedLine();

@@ -4,9 +4,9 @@ import { outputFormats } from "./shell/formats.ts";
 import type { ShellProcess } from "./shell/machine.ts";
 import type { SessionOptions } from "./shell/session.ts";
 import type { ShellOptions } from "./shell/start.ts";
-import { argumentHelpLines, positionalsUsage } from "./shell/word-grammar.ts";
-import { builtinCommands } from "./shell/words.ts";
-import type { BuiltinCommand } from "./shell/words.ts";
+import { argumentHelpLines, positionalsUsage } from "./shell/builtin-grammar.ts";
+import { builtinCommands } from "./shell/builtin-commands.ts";
+import type { BuiltinCommand } from "./shell/builtin-commands.ts";
 
 const serverHelp = `
 The default server is CRONOS_URL or http://127.0.0.1:8080. The password is read from

@@ -5,7 +5,7 @@ import { Cluster, Redis } from "ioredis";
 import { createClient } from "redis";
 import { respDatabase } from "../../test/support/resp-database.ts";
 import { until } from "../../test/support/until.ts";
-import { REDIS_TRANSACTIONS_MAX } from "./redis-connections.ts";
+import { REDIS_TRANSACTIONS_MAX } from "./redis-connection-pool.ts";
 import { transact } from "./redis-transact.ts";
 
 async function connect(t: TestContext): Promise<Redis> {

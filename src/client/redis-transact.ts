@@ -6,7 +6,7 @@ import { CronosError } from "../base/errors.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { checkRedisTransactArguments } from "../engine/library/transact-arguments.ts";
 import type { RedisAddress, RedisClient } from "./redis-connection.ts";
-import { RedisConnectionPool } from "./redis-connections.ts";
+import { RedisConnectionPool } from "./redis-connection-pool.ts";
 import { runTransaction } from "../engine/library/run-transaction.ts";
 import type { RedisTransactOptions } from "../engine/library/run-transaction.ts";
 

@@ -19,7 +19,7 @@ import type {
   DocumentsPartMessage,
 } from "../protocols/grpc/messages/messages.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
-import { resumableStream } from "./resumed-stream.ts";
+import { resumableStream } from "./resumable-stream.ts";
 
 /** The open watches of a connection, which are ended when the connection closes. */
 export type OpenWatches = Set<{ return(): Promise<unknown> }>;

@@ -26,7 +26,7 @@ import type {
   WriteSeriesResponse,
 } from "../protocols/grpc/messages/series-types.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
-import { resumableStream } from "./resumed-stream.ts";
+import { resumableStream } from "./resumable-stream.ts";
 
 export function remoteSeries(calls: RemoteCalls): SeriesSource {
   return {

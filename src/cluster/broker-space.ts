@@ -1,6 +1,6 @@
 /**
- * Determines how much space the NATS servers have left for a shard's log, for log-room.ts. Three
- * limits can be read:
+ * Determines how much space the NATS servers have left for a shard's log, for log-space-guard.ts.
+ * Three limits can be read:
  *
  *   max_bytes of the stream          always
  *   storage of the account           if the NATS user may request it

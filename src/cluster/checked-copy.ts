@@ -3,8 +3,8 @@
  * may have diverged without knowing it yet, and its rows must not be copied.
  */
 import { CronosError } from "../base/errors.ts";
-import { streamHasRecord } from "../log/jetstream/own-history.ts";
-import type { RecordIdentity } from "../log/jetstream/own-history.ts";
+import { streamHasRecord } from "../log/jetstream/local-history.ts";
+import type { RecordIdentity } from "../log/jetstream/local-history.ts";
 import { initialCopyProgress, copyRows, throttleRequests } from "./copy-rows.ts";
 import type { CopyProgress } from "./copy-rows.ts";
 import type { NodeHistory } from "./history.ts";

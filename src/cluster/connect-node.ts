@@ -20,13 +20,13 @@ import { RealClock } from "../ports/real-clock.ts";
 import { checkNatsPermissions } from "./check-permissions.ts";
 import type { BackgroundLeaseRenewer } from "./lease-claim.ts";
 import { leaveCutOffBrokers } from "./leave-broker.ts";
-import { natsBrokerSwitcher } from "./nats-broker-choice.ts";
+import { natsBrokerSwitcher } from "./nats-broker-switcher.ts";
 import { NatsPeers } from "./nats-peers.ts";
-import type { LeaseRenewerOptions } from "./nats-stand-in.ts";
+import type { LeaseRenewerOptions } from "./nats-lease-renewer.ts";
 import { natsStreamAdmin } from "./nats-stream-admin.ts";
 import type { Peers } from "./peers.ts";
-import { LeaseRenewerThread } from "./stand-in-thread.ts";
-import type { StreamAdmin } from "./stream-keeper.ts";
+import { LeaseRenewerThread } from "./lease-renewer-thread.ts";
+import type { StreamAdmin } from "./stream-reconciler.ts";
 import { watchConnection } from "./watch-connection.ts";
 
 /**

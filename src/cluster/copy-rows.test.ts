@@ -9,7 +9,7 @@ import { SimulatedDisk } from "../ports/simulated-disk.ts";
 import { Follower } from "../shard/follower.ts";
 import { openReplica } from "../shard/replica.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
-import { copyProgressFile } from "./copy-place-file.ts";
+import { copyProgressFile } from "./copy-progress-file.ts";
 import { copyRows, throttleRequests } from "./copy-rows.ts";
 import { encodeRowPage } from "./row-pages.ts";
 

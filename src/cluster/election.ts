@@ -10,7 +10,7 @@ import type { LeaderLease } from "./leader-lease.ts";
 import type { ClusterMembers } from "./members.ts";
 import type { NodeRows } from "./node-rows.ts";
 import { TakeoverBackOff } from "./takeover-back-off.ts";
-import { electionDelayMs } from "./whose-turn.ts";
+import { electionDelayMs } from "./election-delay.ts";
 
 /** The maximum number of lease requests in flight. */
 const LEASE_REQUESTS_MAX = 5;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryStateFile } from "../../test/support/memory-state-file.ts";
-import { hasDiverged } from "../log/jetstream/own-history.ts";
-import type { RecordIdentity } from "../log/jetstream/own-history.ts";
+import { hasDiverged } from "../log/jetstream/local-history.ts";
+import type { RecordIdentity } from "../log/jetstream/local-history.ts";
 import { NodeHistory } from "./history.ts";
 
 async function at(index: number) {

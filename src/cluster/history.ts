@@ -1,10 +1,10 @@
 /**
  * Tracks the index and checksum of the newest record that a node has seen. They are saved before
  * each flush, so the rows on disk never include a later record, even after a crash during the
- * flush. log/jetstream/own-history.ts compares them with the stream.
+ * flush. log/jetstream/local-history.ts compares them with the stream.
  */
-import { divergedHistoryError } from "../log/jetstream/own-history.ts";
-import type { LocalHistory, RecordIdentity } from "../log/jetstream/own-history.ts";
+import { divergedHistoryError } from "../log/jetstream/local-history.ts";
+import type { LocalHistory, RecordIdentity } from "../log/jetstream/local-history.ts";
 import type { Disk } from "../ports/disk.ts";
 import { stateFile } from "./state-file.ts";
 import type { StateFile } from "./state-file.ts";

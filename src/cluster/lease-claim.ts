@@ -34,7 +34,7 @@ export interface LeaseRenewal extends Pick<LeaseClaim, "process" | "epoch"> {
   readonly sent: ClockReading;
 }
 
-/** Renews the lease while the event loop is blocked: see stall-watch.ts. */
+/** Renews the lease while the event loop is blocked: see stall-watchdog.ts. */
 export interface BackgroundLeaseRenewer {
   /**
    * Signals that the main thread is running. Call it at each renewal, and with undefined when the

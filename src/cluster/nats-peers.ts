@@ -17,8 +17,8 @@ import { clusterPrefixOf } from "../log/jetstream/cluster-name.ts";
 import type { ClusterNameOptions } from "../log/jetstream/cluster-name.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { defaultClusterTimeouts } from "./deadlines.ts";
-import { ChunkedResponses } from "./long-answers.ts";
-import type { ResponseChunk } from "./long-answers.ts";
+import { ChunkedResponses } from "./chunked-responses.ts";
+import type { ResponseChunk } from "./chunked-responses.ts";
 import type { Peers } from "./peers.ts";
 
 /**

@@ -1,8 +1,8 @@
-/** The JetStream requests of stream-keeper.ts. */
+/** The JetStream requests of stream-reconciler.ts. */
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { CronosError } from "../base/errors.ts";
-import type { StreamAdmin } from "./stream-keeper.ts";
+import type { StreamAdmin } from "./stream-reconciler.ts";
 
 /**
  * The timeout of a change. It is long because the servers must agree on the change before they

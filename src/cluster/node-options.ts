@@ -1,12 +1,12 @@
 /** The options of a ClusterNode. */
 import type { CronosError } from "../base/errors.ts";
-import type { LocalHistory, RecordIdentity } from "../log/jetstream/own-history.ts";
+import type { LocalHistory, RecordIdentity } from "../log/jetstream/local-history.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
 import type { DiskSpace } from "../shard/disk-reserve.ts";
-import type { FollowerRows } from "../shard/following-shard.ts";
+import type { FollowerRows } from "../shard/follower-shard.ts";
 import type { Replica } from "../shard/replica.ts";
 import type { LeaderParts } from "../shard/shard-options.ts";
 import type { BaseTree, ReadView } from "../store/base-tree.ts";
@@ -66,7 +66,7 @@ export interface ClusterNodeOptions {
   readonly onRole?: (role: Role) => void;
   /** Called when a leader stops serving because its lease has expired, and when it resumes. */
   readonly onPause?: (isPaused: boolean) => void;
-  /** Called when the node finds that it is cut off (cut-off-watch.ts), and when that is over. */
+  /** Called when the node finds that it is cut off (cut-off-detector.ts), and when that is over. */
   readonly onCutOff?: (isCutOff: boolean) => void;
   /** Called for background errors. The node keeps running, unless its role has become "stopped". */
   readonly onError?: (error: CronosError) => void;

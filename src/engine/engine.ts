@@ -6,7 +6,7 @@
  */
 import type { EventsModel } from "../models/events/events-model.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
-import { FollowerShard } from "../shard/following-shard.ts";
+import { FollowerShard } from "../shard/follower-shard.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Transaction } from "../shard/transaction.ts";
 import type { Documents } from "./documents/documents.ts";
@@ -24,7 +24,7 @@ import type { DocumentBindings } from "./documents/bindings/document-bindings.ts
 import type { BucketApi } from "./documents/library/bucket-api.ts";
 import type { AnyDocument } from "./documents/library/document-types.ts";
 import type { DocumentSource } from "./documents/library/document-source.ts";
-import { LibrarySession } from "./library/conversation.ts";
+import { LibrarySession } from "./library/library-session.ts";
 import { closeTimeoutMs } from "./library/close-options.ts";
 import type {
   CloseOptions,
@@ -49,7 +49,7 @@ import type { QueryService } from "./series/statements/query-service.ts";
 import { localSeriesSource } from "./series/statements/local-series.ts";
 import { seriesApi } from "./series/statements/series-api.ts";
 import type { SeriesApi } from "./series/statements/series-api.ts";
-import type { SeriesTasks } from "./series/standing/series-work.ts";
+import type { SeriesTasks } from "./series/standing/series-tasks.ts";
 import type { SeriesModels } from "./series/state/series-models.ts";
 import type { SeriesWriteService } from "./series/results/write-service.ts";
 import type { EngineSettings } from "./common/settings.ts";
@@ -60,7 +60,7 @@ import { namespaceZMap } from "./library/namespace-zmap.ts";
 import type { MonitorService } from "./monitor/monitors.ts";
 import type { Limits } from "./limits/limits.ts";
 import type { Webhooks } from "./webhooks/webhooks.ts";
-import { shardStatistics } from "./parts/shard-figures.ts";
+import { shardStatistics } from "./parts/shard-statistics.ts";
 import type { OtherShards } from "./parts/other-shards.ts";
 import { EngineServices } from "./parts/engine-services.ts";
 import { followShard, startShard } from "./parts/start-shard.ts";

@@ -4,7 +4,7 @@
  * only its data is in memory.
  */
 import type { SelectStatement } from "./ast.ts";
-import { MemoryScope } from "./held-memory.ts";
+import { MemoryScope } from "./memory-account.ts";
 import type { SelectContext, SeriesChunk, Value } from "./result.ts";
 import { compileSelectInContext } from "./select/compile/compile.ts";
 import type { ResultGroup } from "./select/plan/groups.ts";

@@ -1,7 +1,7 @@
 /**
  * The requests that the executor sends when points are stored on several shards. Planning is
  * unchanged, because names, tags and ids are all on one shard. Each request lists the series that a
- * shard should read, as plain data. spread-groups.ts sends the requests, and read-for-query.ts
+ * shard should read, as plain data. sharded-groups.ts sends the requests, and read-for-query.ts
  * serves them.
  */
 import type { Column } from "../models/series/columns/column.ts";

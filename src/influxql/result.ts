@@ -4,7 +4,7 @@
  */
 import type { CancelSignal } from "../base/cancellation.ts";
 import type { ColumnType } from "./column-type.ts";
-import type { MemoryAccount } from "./held-memory.ts";
+import type { MemoryAccount } from "./memory-account.ts";
 import type { PointShards } from "./point-shards.ts";
 import type { SelectData } from "./select-data.ts";
 

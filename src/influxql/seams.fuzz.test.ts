@@ -12,7 +12,7 @@ import type { SelectStatement } from "./ast.ts";
 import { executeSelect } from "./execute-select.ts";
 import { parseQuery } from "./parse.ts";
 import type { SelectContext } from "./result.ts";
-import { findAffectedWindows } from "./survey-select.ts";
+import { findAffectedWindows } from "./analyze-select.ts";
 
 const SECOND = 1_000_000_000n;
 /** Times are in seconds. Windows last 10 seconds, and the points surround the start of a period. */

@@ -10,7 +10,7 @@
  */
 import { DAY_NS, HOUR_NS_BIG } from "../models/series/catalog/series-time.ts";
 import type { Call, SelectStatement, Source } from "./ast.ts";
-import { lookbackOf } from "./functions/function-memory.ts";
+import { lookbackOf } from "./functions/function-lookback.ts";
 import { maxWindowLengthNs } from "./select/compile/windows.ts";
 import type { TimeInterval } from "./select/compile/windows.ts";
 import { anyExpression } from "./walk.ts";

@@ -1,6 +1,6 @@
 /** Adds the job and workflow APIs to a database, its namespaces and its transactions. */
 import type { EmbeddedDatabase, DatabaseMembers } from "../engine/library/checked-database.ts";
-import { forwardMissingMembers } from "../engine/common/show-others.ts";
+import { forwardMissingMembers } from "../engine/common/forward-members.ts";
 import type {
   CoreTransaction,
   RemoteTransaction,

@@ -11,13 +11,14 @@
  * until the last expression has returned.
  *
  * The state is global to this module and is only set during a synchronous call. Outside of
- * withPauses(), nothing is interrupted, and the limit in expression/work.ts applies instead.
+ * withPauses(), nothing is interrupted, and the limit in expression/expression-limits.ts applies
+ * instead.
  */
 import { workMeter } from "../base/work-meter.ts";
 import type { BsonValue } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
 import type { SharedMemoryBudget } from "./query-context.ts";
-import { MemoryReservation } from "./shared-part.ts";
+import { MemoryReservation } from "./memory-reservation.ts";
 import type { Pausable } from "./steps.ts";
 import { estimateValueMemory } from "./value-memory.ts";
 

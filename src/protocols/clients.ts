@@ -7,7 +7,7 @@
  * on demand.
  */
 import { CronosError } from "../base/errors.ts";
-import { keepsAllPermissions } from "../engine/auth/lost-rights.ts";
+import { keepsAllPermissions } from "../engine/auth/lost-permissions.ts";
 import type { UserChange, Users } from "../engine/auth/users.ts";
 import type { Limits } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";

@@ -6,7 +6,7 @@
  * Invalid files, for instance half-written ones, are ignored: the old certificate stays in use.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
-import { ThrottledWarnings } from "../engine/common/rare-warnings.ts";
+import { ThrottledWarnings } from "../engine/common/throttled-warnings.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { ListenerTls, TlsCredentials } from "../protocols/tls-port.ts";
 import { readTls, tlsFilesSnapshot } from "./config/read-tls.ts";

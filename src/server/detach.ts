@@ -11,7 +11,7 @@ import { listNonMetaShards } from "../engine/layout/directories.ts";
 import { withStoppedShards } from "../sharding/offline/stopped-shards.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
-import { clusterJoinOptions } from "./cluster-place.ts";
+import { clusterJoinOptions } from "./cluster-join-options.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import type { ServerParts } from "./server.ts";
 

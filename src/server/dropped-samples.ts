@@ -1,7 +1,7 @@
 /** Logs and counts the samples of Prometheus and OpenTelemetry that were not stored. */
-import { ThrottledWarnings } from "../engine/common/rare-warnings.ts";
+import { ThrottledWarnings } from "../engine/common/throttled-warnings.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { DroppedSamples } from "../protocols/http/influx/drop-tally.ts";
+import type { DroppedSamples } from "../protocols/http/influx/dropped-samples.ts";
 
 const senders = { prometheus: "Prometheus remote write", otlp: "OTLP" } as const;
 

@@ -1,11 +1,12 @@
 /**
- * The worker thread that renews a leader's lease while its main thread is blocked (stall-watch.ts).
+ * The worker thread that renews a leader's lease while its main thread is blocked
+ * (stall-watchdog.ts).
  */
 import { workerData } from "node:worker_threads";
 import type { MessagePort } from "node:worker_threads";
 import { must } from "../base/assert.ts";
-import { StallWatchdog } from "../cluster/stall-watch.ts";
-import type { LeaseBeatMessage } from "../cluster/stand-in-thread.ts";
+import { StallWatchdog } from "../cluster/stall-watchdog.ts";
+import type { LeaseBeatMessage } from "../cluster/lease-renewer-thread.ts";
 import { RealClock } from "../ports/real-clock.ts";
 
 const port = workerData as MessagePort;
@@ -20,7 +21,7 @@ const watch = new StallWatchdog({
   // The NATS client is loaded on demand, because the thread rarely needs it.
   connect: async () => {
     const { place } = must(last);
-    return (await import("../cluster/nats-stand-in.ts")).connectLeaseRenewer(place);
+    return (await import("../cluster/nats-lease-renewer.ts")).connectLeaseRenewer(place);
   },
   onRenewed: (renewal) => port.postMessage(renewal),
 });

@@ -2,7 +2,7 @@
 import { must } from "../base/assert.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
 import { RealRandom } from "../ports/real-random.ts";
-import type { CallObservation } from "../protocols/grpc/services/open-call.ts";
+import type { CallObservation } from "../protocols/grpc/services/call-tracking.ts";
 import type { HttpOptions } from "../protocols/http/http-server.ts";
 import type { HttpBackend } from "../protocols/http/route.ts";
 import type { RespListener } from "../protocols/resp/listen.ts";
@@ -11,7 +11,7 @@ import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import { listenLazily } from "./listen-lazily.ts";
 import { listenForMongo } from "./listen-mongo.ts";
 import type { ListenContext, Listener, StartListener } from "./server.ts";
-import type { ConnectionlessCommands } from "../protocols/resp/lone-commands.ts";
+import type { ConnectionlessCommands } from "../protocols/resp/connectionless-commands.ts";
 import type { RespServerOptions } from "../protocols/resp/resp-server.ts";
 import { webSettings } from "./web-settings.ts";
 import { droppedSamplesReporter } from "./dropped-samples.ts";
@@ -150,7 +150,7 @@ export function respServerOptions(context: CommandContext): Omit<RespServerOptio
 
 async function loadCommands(context: ListenContext): Promise<ConnectionlessCommands> {
   const [lone, { commandTable: table }] = await Promise.all([
-    import("../protocols/resp/lone-commands.ts"),
+    import("../protocols/resp/connectionless-commands.ts"),
     import("../protocols/resp/commands.ts"),
   ]);
   return new lone.ConnectionlessCommands({ ...respServerOptions(context), table });

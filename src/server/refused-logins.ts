@@ -1,7 +1,7 @@
 /** Counts the failed logins of all protocols, and logs them at most once a minute. */
 import type { EngineMetrics } from "../engine/common/metrics.ts";
 import type { Users } from "../engine/auth/users.ts";
-import { ThrottledWarnings } from "../engine/common/rare-warnings.ts";
+import { ThrottledWarnings } from "../engine/common/throttled-warnings.ts";
 import type { Clock } from "../ports/clock.ts";
 
 export interface RefusedLoginParts {

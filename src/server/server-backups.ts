@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { shardNumbers } from "../cluster/slot-map.ts";
 import { createBackup } from "../engine/backup/create-backup.ts";
 import type { BackupEnd } from "../engine/backup/increment.ts";
-import { throttleChunks } from "../engine/backup/paced.ts";
+import { throttleChunks } from "../engine/backup/throttle.ts";
 import type { OpenNode } from "../engine/open/open-node.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { isInsideDirectory } from "./config/backup-directory.ts";

@@ -2,7 +2,7 @@
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { TransactionReadsHost } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
-import type { RetryPriority, RetryPriorities } from "./turns.ts";
+import type { RetryPriority, RetryPriorities } from "./retry-priorities.ts";
 
 export interface InteractiveOptions {
   readonly bytesMax?: number;

@@ -39,8 +39,8 @@ import { lostReadsError, TransactionReads } from "./transaction-reads.ts";
 import { TransactionRows } from "./transaction-rows.ts";
 import { TransactionSize, WRITE_OVERHEAD_BYTES } from "./transaction-size.ts";
 import type { RowAssumption, MergeFunction, TrackedQuery, Transaction } from "./transaction.ts";
-import { KeyRangeSet, PRIORITIES_AWAITED_MAX } from "./turns.ts";
-import type { TransactionFootprint, RetryPriority } from "./turns.ts";
+import { KeyRangeSet, PRIORITIES_AWAITED_MAX } from "./retry-priorities.ts";
+import type { TransactionFootprint, RetryPriority } from "./retry-priorities.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
 /** The default memory limit for the buffered writes and the read set together, in bytes. */

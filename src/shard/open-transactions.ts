@@ -15,7 +15,7 @@ import type { InteractiveOptions } from "./interactive-host.ts";
 import { lostReadsError } from "./transaction-reads.ts";
 import type { TransactionSnapshot } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
-import type { RetryPriority, RetryPriorities } from "./turns.ts";
+import type { RetryPriority, RetryPriorities } from "./retry-priorities.ts";
 
 /** The maximum number of interactive transactions that are open at once. */
 const OPEN_MAX = 1024;

@@ -3,7 +3,7 @@
  * the memtable, which is flushed as often as in normal operation. Rows that do not fit on the disk
  * stay in memory, as they did before the restart, where a deletion can still remove them.
  */
-import { missingFileError } from "../base/incomplete.ts";
+import { missingFileError } from "../base/missing-file-error.ts";
 import { logIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";

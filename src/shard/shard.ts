@@ -40,11 +40,11 @@ import { nestedCallError, closedError, notLeaderError } from "./shard-errors.ts"
 import type { DerivedState, Leadership, ShardOptions, ShardStats } from "./shard-options.ts";
 import { ShardStatus } from "./shard-status.ts";
 import { ShardStorage } from "./shard-storage.ts";
-import { RowsLockedError } from "./spread.ts";
-import type { CrossShardHooks } from "./spread.ts";
+import { RowsLockedError } from "./cross-shard-hooks.ts";
+import type { CrossShardHooks } from "./cross-shard-hooks.ts";
 import { CommitStamps } from "./stamps.ts";
 import type { Transaction } from "./transaction.ts";
-import { RetryPriorities } from "./turns.ts";
+import { RetryPriorities } from "./retry-priorities.ts";
 import { WatchedRows } from "./watched-rows.ts";
 
 /** Callers of execute() must wait while this many frozen memtables are waiting to be flushed. */

@@ -19,7 +19,7 @@ import { QueryReads } from "./query-reads.ts";
 import type { QueryRows } from "./query-reads.ts";
 import { ReadComparison } from "./read-refresh.ts";
 import type { RowAssumption, Transaction } from "./transaction.ts";
-import { KeyRangeSet } from "./turns.ts";
+import { KeyRangeSet } from "./retry-priorities.ts";
 import type { WriteOverlay, WriteSink } from "./write-overlay.ts";
 
 /**

@@ -8,15 +8,15 @@
 import { toCronosError } from "../base/errors.ts";
 import type { LinkService } from "../cluster/links.ts";
 import type { SlotMap } from "../cluster/slot-map.ts";
-import { allSettledOrThrow } from "../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../engine/common/all-settled-or-throw.ts";
 import { jsonValue } from "../models/events/topics/rows.ts";
 import type { BucketPlacer } from "./documents/bucket-placer.ts";
 import { runMove } from "./moves/run-move.ts";
 import type { TopicPlacer } from "./topics/topic-placer.ts";
 import type { PointMover } from "./points/point-mover.ts";
 import type { OrderedMapMover } from "./moves/map-mover.ts";
-import type { KeyMover } from "./moves/mover.ts";
-import type { LocalShard } from "./links/own-shard.ts";
+import type { KeyMover } from "./moves/key-mover.ts";
+import type { LocalShard } from "./links/local-shard.ts";
 import { readShardPlan } from "./placement/plan.ts";
 import type { ShardPlan } from "./placement/plan.ts";
 import {

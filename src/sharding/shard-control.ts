@@ -4,11 +4,11 @@ import { holdersOf } from "../cluster/assignment.ts";
 import type { ReplicaCount } from "../cluster/assignment.ts";
 import { findShardLeader } from "../cluster/roster.ts";
 import { META_SHARD } from "../cluster/slot-map.ts";
-import type { BucketMoveRequest } from "./documents/spread-documents.ts";
-import type { LeaderReconciler } from "./leader-keeper.ts";
+import type { BucketMoveRequest } from "./documents/sharded-documents.ts";
+import type { LeaderReconciler } from "./leader-reconciler.ts";
 import { addShards, drainShard, moveSlots, rebalance, withReplicas } from "./placement/plan.ts";
 import type { ShardPlan } from "./placement/plan.ts";
-import type { ReplicaReconciler } from "./replica-keeper.ts";
+import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { Shards, TopicMove } from "./shards.ts";
 
 export type ShardChange =

@@ -17,7 +17,7 @@ import { hashConversations } from "./hash-conversations.ts";
 import { keyConversations } from "./key-conversations.ts";
 import { pubsubConversations } from "./pubsub-conversations.ts";
 import { stringConversations } from "./string-conversations.ts";
-import { adminConversations } from "./upkeep-conversations.ts";
+import { adminConversations } from "./admin-conversations.ts";
 
 const conversations = [
   ...stringConversations,

@@ -8,7 +8,7 @@ import { after, before, describe, test } from "node:test";
 import type { TestContext } from "node:test";
 import type { Browser } from "playwright-core";
 import { consoleServer } from "./console-server.ts";
-import { skipWithoutBrowser, startBrowser, ConsoleDriver } from "./visitor.ts";
+import { skipWithoutBrowser, startBrowser, ConsoleDriver } from "./console-driver.ts";
 
 /** Starts the server and returns its origin. */
 async function serve(t: TestContext, listener: RequestListener): Promise<string> {

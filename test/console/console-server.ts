@@ -7,7 +7,7 @@ import type { Browser } from "playwright-core";
 import { connect } from "../../src/client/connect.ts";
 import type { RemoteDatabase } from "../../src/client/connect.ts";
 import { ServerProcess } from "../support/server-process.ts";
-import { ConsoleDriver } from "./visitor.ts";
+import { ConsoleDriver } from "./console-driver.ts";
 
 export interface ConsoleServer {
   readonly server: ServerProcess;

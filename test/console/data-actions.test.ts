@@ -6,7 +6,7 @@ import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
 import { untilEqual } from "../support/until.ts";
 import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
-import { skipWithoutBrowser, startBrowser } from "./visitor.ts";
+import { skipWithoutBrowser, startBrowser } from "./console-driver.ts";
 
 describe("console actions on data", { skip: skipWithoutBrowser }, () => {
   let browser: Browser;

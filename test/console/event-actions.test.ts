@@ -7,7 +7,7 @@ import { defineWorkflow } from "../../src/jobs/workflows/define-workflow.ts";
 import { untilEqual } from "../support/until.ts";
 import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
-import { skipWithoutBrowser, startBrowser } from "./visitor.ts";
+import { skipWithoutBrowser, startBrowser } from "./console-driver.ts";
 
 const FAR = Date.UTC(2090, 0, 1);
 

@@ -5,7 +5,7 @@ import type { Browser } from "playwright-core";
 import { untilEqual } from "../support/until.ts";
 import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
-import { skipWithoutBrowser, startBrowser } from "./visitor.ts";
+import { skipWithoutBrowser, startBrowser } from "./console-driver.ts";
 
 const MINUTE = 60_000;
 const HOUR = 3_600_000;

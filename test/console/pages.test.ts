@@ -12,7 +12,13 @@ import { projectRoot } from "../../tools/source-tree.ts";
 import { shopPages } from "./shop-pages.ts";
 import { startShop } from "./shop.ts";
 import type { Shop } from "./shop.ts";
-import { desktop, phone, skipWithoutBrowser, startBrowser, ConsoleDriver } from "./visitor.ts";
+import {
+  desktop,
+  phone,
+  skipWithoutBrowser,
+  startBrowser,
+  ConsoleDriver,
+} from "./console-driver.ts";
 
 const pictures = process.env["CONSOLE_PICTURES"];
 

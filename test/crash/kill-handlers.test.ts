@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { processEndedMessage } from "../../src/models/events/deliveries/died-in-work.ts";
+import { processEndedMessage } from "../../src/models/events/deliveries/crash-recovery.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { bundledProgram } from "../support/bundled-program.ts";
 import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";

@@ -6,7 +6,7 @@
  * outcome is unknown: an unconfirmed publish or acknowledgement may or may not have taken effect.
  */
 import assert from "node:assert/strict";
-import { processEndedMessage } from "../../src/models/events/deliveries/died-in-work.ts";
+import { processEndedMessage } from "../../src/models/events/deliveries/crash-recovery.ts";
 import { treatmentOf, maxAttempts } from "./events-worker.ts";
 import type { DeadLetterReport, KnownEvent, WorkerReport } from "./events-worker.ts";
 

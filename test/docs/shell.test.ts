@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { usageOf } from "../../src/cli/shell/word-grammar.ts";
-import { builtinCommands } from "../../src/cli/shell/words.ts";
+import { usageOf } from "../../src/cli/shell/builtin-grammar.ts";
+import { builtinCommands } from "../../src/cli/shell/builtin-commands.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 
 test("docs/guides/shell.md lists each shell command as the help shows it", () => {

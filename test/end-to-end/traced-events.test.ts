@@ -10,7 +10,7 @@ import {
   RecordedSpans,
   traceparentOf,
 } from "../support/recorded-spans.ts";
-import { startInProcessServer } from "../support/whole-server.ts";
+import { startInProcessServer } from "../support/in-process-server.ts";
 import { connect, CronosError, open } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";
 import { META_BYTES_MAX } from "../../src/models/events/messages/event-error.ts";

@@ -5,7 +5,7 @@ import { Client, Metadata, credentials, status } from "@grpc/grpc-js";
 import type { ClientReadableStream, ServiceError } from "@grpc/grpc-js";
 import { serviceByFullName } from "../../src/protocols/grpc/messages/proto-file.ts";
 import type { RpcMethod } from "../../src/protocols/grpc/messages/proto-file.ts";
-import type { AccessResult, AccessAttempt } from "./answer.ts";
+import type { AccessResult, AccessAttempt } from "./access-result.ts";
 
 export interface GrpcRequest {
   /** The rpc, such as "EventService.Publish". Third-party services include their package. */

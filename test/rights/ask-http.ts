@@ -2,8 +2,8 @@
 import { Agent, request } from "node:http";
 import type { IncomingMessage } from "node:http";
 import { text } from "node:stream/consumers";
-import type { AccessResult, AccessAttempt } from "./answer.ts";
-import { onOneLine } from "./answer.ts";
+import type { AccessResult, AccessAttempt } from "./access-result.ts";
+import { onOneLine } from "./access-result.ts";
 import type { Credentials } from "./users.ts";
 import { password } from "./users.ts";
 

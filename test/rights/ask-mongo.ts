@@ -1,7 +1,7 @@
 /** Sends permission test requests over the MongoDB protocol, using the official driver. */
 import { MongoClient, MongoServerError } from "mongodb";
-import { onOneLine } from "./answer.ts";
-import type { AccessResult, AccessAttempt } from "./answer.ts";
+import { onOneLine } from "./access-result.ts";
+import type { AccessResult, AccessAttempt } from "./access-result.ts";
 import { password } from "./users.ts";
 import type { Credentials } from "./users.ts";
 

@@ -4,8 +4,8 @@ import { connect } from "node:net";
 import type { Socket } from "node:net";
 import { encodeRespRequest } from "../support/resp-connection.ts";
 import { splitReplies } from "../support/resp-reader.ts";
-import { onOneLine } from "./answer.ts";
-import type { AccessResult, AccessAttempt } from "./answer.ts";
+import { onOneLine } from "./access-result.ts";
+import type { AccessResult, AccessAttempt } from "./access-result.ts";
 import type { Credentials } from "./users.ts";
 import { password } from "./users.ts";
 

@@ -1,9 +1,9 @@
 /** Fills the test server with data of every kind, and dumps its state to detect changes. */
 import assert from "node:assert/strict";
-import { accessScopes } from "./places.ts";
-import type { AccessScope } from "./places.ts";
+import { accessScopes } from "./scopes.ts";
+import type { AccessScope } from "./scopes.ts";
 import type { RequestsByProtocol } from "./requests.ts";
-import type { PermissionsServer } from "./rights-server.ts";
+import type { PermissionsServer } from "./permissions-server.ts";
 
 /** The requests that create the test data of one scope. */
 const filling: RequestsByProtocol = {

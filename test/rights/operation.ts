@@ -3,11 +3,11 @@
  * requests in each protocol. The rows are in the *-operations.ts files.
  *
  * Placeholders such as {key}, {topic} and {deliveryId} are replaced with the names of a scope
- * (places.ts). {new} is an unused name, and {word=name} always stands for `name`.
+ * (scopes.ts). {new} is an unused name, and {word=name} always stands for `name`.
  */
 import type { EventsService } from "../../src/engine/events/events-service.ts";
 import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
-import type { RequirementName } from "./needs.ts";
+import type { RequirementName } from "./requirements.ts";
 
 export type EventsMember = keyof EventsService;
 
@@ -19,7 +19,7 @@ export type NamedRequest<Content> =
 export interface PermissionRow {
   /** A short description of the operation. */
   readonly does: string;
-  /** The required permissions, as defined in needs.ts. */
+  /** The required permissions, as defined in requirements.ts. */
   readonly needs: RequirementName;
   /** RESP commands, such as "GET {key}". */
   readonly resp?: readonly string[];

@@ -1,6 +1,6 @@
 /**
  * Tests the permissions of every operation, over every protocol, for users with different rules.
- * The table is in the *-operations.ts files, and needs.ts defines its requirements.
+ * The table is in the *-operations.ts files, and requirements.ts defines its requirements.
  */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -9,13 +9,13 @@ import { documentOperations } from "./document-operations.ts";
 import { eventOperations } from "./event-operations.ts";
 import { keyOperations } from "./key-operations.ts";
 import { mongoOperations } from "./mongo-operations.ts";
-import { permissionRequirements } from "./needs.ts";
-import type { RequirementName } from "./needs.ts";
+import { permissionRequirements } from "./requirements.ts";
+import type { RequirementName } from "./requirements.ts";
 import type { PermissionRow } from "./operation.ts";
-import type { AccessScope } from "./places.ts";
+import type { AccessScope } from "./scopes.ts";
 import { registeredOperations } from "./registries.ts";
 import { requestsOf } from "./requests.ts";
-import { PermissionsServer } from "./rights-server.ts";
+import { PermissionsServer } from "./permissions-server.ts";
 import { seriesOperations } from "./series-operations.ts";
 import { serverOperations } from "./server-operations.ts";
 import { findSessionMismatches } from "./sessions.ts";

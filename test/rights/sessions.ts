@@ -1,10 +1,10 @@
 /** Checks the `may` and `commands` fields of GET /session against the permission table. */
 import { routes } from "../../src/protocols/http/routes.ts";
 import type { PermissionRow } from "./operation.ts";
-import type { AccessScope } from "./places.ts";
+import type { AccessScope } from "./scopes.ts";
 import { requestsOf } from "./requests.ts";
 import type { ProtocolRequest } from "./requests.ts";
-import type { PermissionsServer } from "./rights-server.ts";
+import type { PermissionsServer } from "./permissions-server.ts";
 import { expectedOutcome, users } from "./users.ts";
 
 /** These operations need more permissions on a real task or binding than on a fake id. */

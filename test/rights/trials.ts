@@ -1,14 +1,14 @@
 /**
  * Sends the requests of the permission table as each user in each scope, and checks the outcomes.
  */
-import type { AccessAttempt } from "./answer.ts";
-import { permissionRequirements } from "./needs.ts";
+import type { AccessAttempt } from "./access-result.ts";
+import { permissionRequirements } from "./requirements.ts";
 import type { PermissionRow } from "./operation.ts";
-import { accessScopes as allPlaces } from "./places.ts";
-import type { AccessScope } from "./places.ts";
+import { accessScopes as allPlaces } from "./scopes.ts";
+import type { AccessScope } from "./scopes.ts";
 import { requestsOf } from "./requests.ts";
 import type { ProtocolRequest } from "./requests.ts";
-import type { PermissionsServer } from "./rights-server.ts";
+import type { PermissionsServer } from "./permissions-server.ts";
 import { expectedOutcome, users } from "./users.ts";
 import type { AccessOutcome, TestUser } from "./users.ts";
 

@@ -1,7 +1,7 @@
 /** Test users that cover every kind of rule, and a model of the outcome that each should get. */
-import { permissionRequirements } from "./needs.ts";
-import type { PermissionRequirement, RequirementName } from "./needs.ts";
-import type { AccessScope } from "./places.ts";
+import { permissionRequirements } from "./requirements.ts";
+import type { PermissionRequirement, RequirementName } from "./requirements.ts";
+import type { AccessScope } from "./scopes.ts";
 
 /** How a request is authenticated. */
 export type Credentials =

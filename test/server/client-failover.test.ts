@@ -7,7 +7,7 @@ import { createClient } from "redis";
 import { connect, transact } from "../../src/index.ts";
 import type { RedisClient, RemoteDatabase } from "../../src/index.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
-import { RotatingServers } from "../support/server-turns.ts";
+import { RotatingServers } from "../support/rotating-servers.ts";
 import { SharedFailovers } from "../support/shared-failovers.ts";
 import type { Failover } from "../support/shared-failovers.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";

@@ -6,8 +6,8 @@ import { connect } from "../../src/client/connect.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { GrpcCaller } from "../support/grpc-caller.ts";
 import { until, untilEqual } from "../support/until.ts";
-import { listClients, startInProcessServer } from "../support/whole-server.ts";
-import type { InProcessServer } from "../support/whole-server.ts";
+import { listClients, startInProcessServer } from "../support/in-process-server.ts";
+import type { InProcessServer } from "../support/in-process-server.ts";
 
 /** A connection or stream that a client keeps open. */
 interface Opened {

@@ -45,7 +45,7 @@ test("a full broker is trimmed while reads continue", async (t) => {
       return isStored;
     });
   }
-  // The number of refusals depends on flush speed. log-room.test.ts covers the details.
+  // The number of refusals depends on flush speed. log-space-guard.test.ts covers the details.
   assert.ok(refused.size > 0);
   await server.logged("The NATS servers are full, with 2", "ever");
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../support/spread-topics.ts";
+import { TopicShards } from "../support/sharded-topics.ts";
 import { RemoteCalls } from "../../src/client/remote-calls.ts";
 import { fieldOf } from "../../src/engine/operations/operation.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";

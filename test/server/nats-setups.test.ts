@@ -7,7 +7,7 @@ import { inspect } from "node:util";
 import { must } from "../../src/base/assert.ts";
 import type { BrokerReport } from "../../src/cluster/broker-report.ts";
 import { connectNode } from "../../src/cluster/connect-node.ts";
-import { clusterJoinOptions } from "../../src/server/cluster-place.ts";
+import { clusterJoinOptions } from "../../src/server/cluster-join-options.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { serverConfig } from "../../src/server/config/server-config.ts";
 import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";

@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { productVersion } from "../../src/base/product-version.ts";
 import type { ReloadResult, ServerStatus } from "../../src/protocols/http/server-control.ts";
 import { startLeaderAndFollower } from "../support/following-server.ts";
-import { startInProcessServer } from "../support/whole-server.ts";
+import { startInProcessServer } from "../support/in-process-server.ts";
 
 async function reloadable(t: TestContext, first: Readonly<Record<string, string>> = {}) {
   const flags = { ...first };

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { natsVersion } from "../../src/cli/cluster/local-brokers.ts";
-import { reservePortRange } from "../../src/cli/cluster/own-port.ts";
+import { reservePortRange } from "../../src/cli/cluster/reserve-port.ts";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";
 import { longLeaseEnvironment } from "../support/cluster-deadlines.ts";
 import { requireServer } from "../support/real-server.ts";

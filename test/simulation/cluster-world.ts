@@ -9,7 +9,7 @@ import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import { engineSettings } from "../../src/engine/common/settings.ts";
-import type { RecordIdentity } from "../../src/log/jetstream/own-history.ts";
+import type { RecordIdentity } from "../../src/log/jetstream/local-history.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import type { Replica } from "../../src/shard/replica.ts";

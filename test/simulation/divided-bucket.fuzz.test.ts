@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { mongoCommandRunner } from "../support/mongo-fixture.ts";
-import { BucketShards } from "../support/spread-buckets.ts";
-import type { PlainDocument } from "../support/spread-buckets.ts";
+import { BucketShards } from "../support/sharded-buckets.ts";
+import type { PlainDocument } from "../support/sharded-buckets.ts";
 import { seeds } from "../support/torture.ts";
 
 const STEPS = 250;

@@ -9,7 +9,7 @@ import type { GroupInfo, Page } from "../../src/engine/events/events-api.ts";
 import type { ScopedEvents } from "../../src/engine/events/events-service.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { TopicShards } from "../support/spread-topics.ts";
+import { TopicShards } from "../support/sharded-topics.ts";
 import { reportSeedOnFailure, seeds } from "../support/torture.ts";
 
 const STEPS = 120;

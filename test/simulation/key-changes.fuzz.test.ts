@@ -14,8 +14,8 @@ import {
   BucketShards,
   cursorIdOf,
   retryableWriteFields,
-} from "../support/spread-buckets.ts";
-import type { PlainDocument } from "../support/spread-buckets.ts";
+} from "../support/sharded-buckets.ts";
+import type { PlainDocument } from "../support/sharded-buckets.ts";
 import { rounds, seeds } from "../support/torture.ts";
 import { ShardFaults } from "./shard-faults.ts";
 import { SimulatedDriver } from "./simulated-driver.ts";

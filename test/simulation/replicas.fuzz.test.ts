@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { sleep } from "../../src/ports/sleep.ts";
-import type { BucketMoveRequest } from "../../src/sharding/documents/spread-documents.ts";
+import type { BucketMoveRequest } from "../../src/sharding/documents/sharded-documents.ts";
 import type { ShardChange } from "../../src/sharding/shard-control.ts";
 import { RandomHistory } from "../isolation/random-history.ts";
 import { REPLACE_AFTER_MS, ShardedCluster } from "../support/sharded-cluster.ts";

@@ -1,7 +1,7 @@
 /** Sends MongoDB commands to random processes of simulated shards, and retries as a driver does. */
 import { mongoCodes } from "../../src/mql/mql-error.ts";
 import { sleep, awaitWithTimeout } from "../../src/ports/sleep.ts";
-import type { BucketShards, PlainDocument } from "../support/spread-buckets.ts";
+import type { BucketShards, PlainDocument } from "../support/sharded-buckets.ts";
 
 export class SimulatedDriver {
   readonly #db: BucketShards;

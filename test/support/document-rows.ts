@@ -7,7 +7,7 @@ import { bucketRulesOf } from "../../src/models/documents/bucket-rules.ts";
 import { idKeyOf } from "../../src/models/documents/bucket-writer.ts";
 import type { Bucket } from "../../src/models/documents/bucket.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
-import { readBucketTotals } from "../../src/models/documents/figures.ts";
+import { readBucketTotals } from "../../src/models/documents/bucket-totals.ts";
 import {
   documentRowPrefix,
   documentsPrefix,

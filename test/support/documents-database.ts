@@ -9,7 +9,7 @@ import type {
   InsertResult,
   UpdateResult,
 } from "../../src/engine/documents/documents-api.ts";
-import { expectSync } from "../../src/engine/documents/soon.ts";
+import { expectSync } from "../../src/engine/documents/maybe-promise.ts";
 import type { Session } from "../../src/engine/sessions/session.ts";
 import type { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import { mongoCodeOf } from "../../src/mql/mql-error.ts";

@@ -1,12 +1,12 @@
 /** Patches all databases in this process to use the bucket layout selected in test-layout.ts. */
 import { must } from "../../src/base/assert.ts";
 import { Documents } from "../../src/engine/documents/documents.ts";
-import { andThen } from "../../src/engine/documents/soon.ts";
+import { andThen } from "../../src/engine/documents/maybe-promise.ts";
 import { bucketsInPipeline } from "../../src/engine/operations/pipeline-needs.ts";
 import type { CallContext } from "../../src/engine/sessions/call-context.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { hashedKeyPattern } from "../../src/models/documents/placement.ts";
-import { ShardedDocuments } from "../../src/sharding/documents/spread-documents.ts";
+import { ShardedDocuments } from "../../src/sharding/documents/sharded-documents.ts";
 import { LAYOUT_SHARDS, testLayout } from "./test-layout.ts";
 
 const divided = { shards: [...Array(LAYOUT_SHARDS).keys()], key: hashedKeyPattern(["_id"]) };

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { appendFiredLog, firedRowEnd } from "../../src/models/events/topics/fired.ts";
 import { GroupPartition } from "../../src/models/events/groups/group-partition.ts";
-import { GroupBlockCache } from "../../src/models/events/groups/held-blocks.ts";
+import { GroupBlockCache } from "../../src/models/events/groups/group-block-cache.ts";
 import { Partition } from "../../src/models/events/topics/partition.ts";
 import { decodePosition, encodePosition } from "../../src/models/events/topics/position.ts";
 import type { FiredSpan } from "../../src/models/events/topics/due-span.ts";

@@ -10,7 +10,7 @@ import { serveInflux } from "../../src/protocols/http/influx/serve-influx.ts";
 import { influxWriteRoutes } from "../../src/protocols/http/influx/write-routes.ts";
 import type { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { openQueryFixture } from "./query-fixture.ts";
-import type { DroppedSamples } from "../../src/protocols/http/influx/drop-tally.ts";
+import type { DroppedSamples } from "../../src/protocols/http/influx/dropped-samples.ts";
 
 export async function influxServer(limits: Parameters<typeof openQueryFixture>[2] = {}): Promise<{
   readonly server: FastifyInstance;

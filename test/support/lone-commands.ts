@@ -2,7 +2,7 @@
 import type { Engine } from "../../src/engine/engine.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
-import { ConnectionlessCommands } from "../../src/protocols/resp/lone-commands.ts";
+import { ConnectionlessCommands } from "../../src/protocols/resp/connectionless-commands.ts";
 
 export function createCommandRunner(engine: Engine): ConnectionlessCommands {
   return new ConnectionlessCommands({

@@ -9,7 +9,7 @@ import type { RemoteCalls } from "../../src/client/remote-calls.ts";
 import type { EncodedEventsApi } from "../../src/engine/events/encoded-events.ts";
 import { ackHandler } from "../../src/protocols/grpc/services/ack.ts";
 import { encodeDelivery } from "../../src/protocols/grpc/messages/encode-delivery.ts";
-import { LongLivedCalls } from "../../src/protocols/grpc/services/live-calls.ts";
+import { LongLivedCalls } from "../../src/protocols/grpc/services/long-lived-calls.ts";
 import { messageDefinition } from "../../src/protocols/grpc/messages/proto-file.ts";
 import { subscribeHandler } from "../../src/protocols/grpc/services/subscribe.ts";
 

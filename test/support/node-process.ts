@@ -2,7 +2,7 @@
 import { rm } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { must } from "../../src/base/assert.ts";
-import { reservePort } from "../../src/cli/cluster/own-port.ts";
+import { reservePort } from "../../src/cli/cluster/reserve-port.ts";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";
 import { longTimeoutOptions } from "./cluster-deadlines.ts";
 import { RespConnection } from "./resp-connection.ts";

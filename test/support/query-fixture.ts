@@ -15,7 +15,7 @@ import { QueryService } from "../../src/engine/series/statements/query-service.t
 import type { SelectExecutor } from "../../src/engine/series/statements/select-statements.ts";
 import type { QueryRequest } from "../../src/engine/series/statements/statement-run.ts";
 import type { QueryLimits } from "../../src/engine/common/settings.ts";
-import { seriesStatistics } from "../../src/engine/series/show/server-figures.ts";
+import { seriesStatistics } from "../../src/engine/series/show/server-statistics.ts";
 import { SeriesWriteService } from "../../src/engine/series/results/write-service.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { encodeJsonDocument } from "../../src/protocols/http/influx/encode-json.ts";

@@ -8,7 +8,7 @@ import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
 import type { TestContext } from "node:test";
 
-export { reservePort as freePort } from "../../src/cli/cluster/own-port.ts";
+export { reservePort as freePort } from "../../src/cli/cluster/reserve-port.ts";
 
 export type ServerName =
   | "beanstalkd"

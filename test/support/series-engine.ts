@@ -1,7 +1,7 @@
 /** An in-memory database for InfluxQL tests, with a simulated clock and recorded warnings. */
 import { open } from "../../src/engine/open/open.ts";
 import type { MemoryDatabase } from "../../src/engine/open/open.ts";
-import { localQueryCaller } from "../../src/engine/series/results/query-asker.ts";
+import { localQueryCaller } from "../../src/engine/series/results/query-caller.ts";
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
 import { encodeJsonDocument } from "../../src/protocols/http/influx/encode-json.ts";

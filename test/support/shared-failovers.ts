@@ -4,7 +4,7 @@
  * it is in at that moment.
  */
 import assert from "node:assert/strict";
-import type { RotatingServers } from "./server-turns.ts";
+import type { RotatingServers } from "./rotating-servers.ts";
 
 export interface FailoverSteps<T> {
   /** Runs after all tests have requested the failover, just before the server is stopped. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { ShellMachine } from "./shell-machine.ts";
 import type { MachineOptions } from "./shell-machine.ts";
-import { startInProcessServer } from "./whole-server.ts";
+import { startInProcessServer } from "./in-process-server.ts";
 
 export async function shellFixture(t: TestContext, flags: Record<string, string> = {}) {
   const server = await startInProcessServer(t, flags);

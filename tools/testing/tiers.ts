@@ -58,7 +58,7 @@ export const longParts: ByPath<readonly string[]> = {
   "test/server/stop-sharded-node.test.ts": ["src/cluster/", "src/server/processes/"],
   "test/server/try-cluster.test.ts": ["deploy/nats.conf", "src/cli/cluster/"],
   "test/torture/": ["src/cluster/", "src/log/jetstream/", "test/torture/"],
-  "test/torture/lost-machines.test.ts": ["src/cluster/stream-keeper.ts"],
+  "test/torture/lost-machines.test.ts": ["src/cluster/stream-reconciler.ts"],
 };
 
 export const tierByPath: ByPath<Tier> = {
@@ -90,10 +90,10 @@ export const tierByPath: ByPath<Tier> = {
       "src/cluster/broker-report.test.ts",
       "src/cluster/check-permissions.test.ts",
       "src/cluster/nats-peers.test.ts",
-      "src/sharding/gather-shards.test.ts",
+      "src/sharding/consolidate-shards.test.ts",
       "src/log/jetstream/connect-nats.test.ts",
       "src/server/processes/child.test.ts",
-      "src/server/processes/front.test.ts",
+      "src/server/processes/gateway.test.ts",
       "src/server/processes/shard-process.test.ts",
       "src/server/processes/supervisor.test.ts",
       "tools/audit-bundled.test.ts",

@@ -15,12 +15,12 @@ import { now } from "../../state/clock.ts";
 import { usePages } from "../../state/paging.ts";
 import { useApiPoll } from "../../state/poll.ts";
 import { hasPermission } from "../../state/session.ts";
-import { copyToClipboard } from "../../state/take-away.ts";
-import { formatCount, plural, sum } from "../../text/figures.ts";
+import { copyToClipboard } from "../../state/copy-and-download.ts";
+import { formatCount, plural, sum } from "../../text/numbers.ts";
 import { DownloadButton } from "../events/download.tsx";
 import { payloadColumn } from "../events/event-list.tsx";
 import { lastEventList } from "../events/neighbours.ts";
-import { useRates } from "../overview/figures.tsx";
+import { useRates } from "../overview/metrics.tsx";
 import { ActiveTasks } from "../server/tasks.tsx";
 import { PurgeDialog, RetryDialog, ONGOING_ERROR_MS } from "./retry.tsx";
 

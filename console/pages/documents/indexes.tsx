@@ -10,7 +10,7 @@ import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { useApiPoll } from "../../state/poll.ts";
 import { hasPermission } from "../../state/session.ts";
-import { formatDuration } from "../../text/figures.ts";
+import { formatDuration } from "../../text/numbers.ts";
 
 export function Indexes({ bucket }: { readonly bucket: string }) {
   const poll = useApiPoll("listIndexes", { bucket });

@@ -8,7 +8,7 @@ import type { Column } from "../../parts/table.tsx";
 import { pageUrl } from "../../state/address.ts";
 import { usePages } from "../../state/paging.ts";
 import { useApiPoll } from "../../state/poll.ts";
-import { formatCount } from "../../text/figures.ts";
+import { formatCount } from "../../text/numbers.ts";
 
 const PAGE_ROWS = 100;
 const CELL_CHARACTERS = 200;

@@ -9,7 +9,7 @@ import { Dialog, openDialog } from "../../parts/dialog.tsx";
 import type { FormValueGetter } from "../../parts/dialog.tsx";
 import { TimeField, parseTimeField } from "../../parts/fields.tsx";
 import { hasPermission } from "../../state/session.ts";
-import { formatCount, plural } from "../../text/figures.ts";
+import { formatCount, plural } from "../../text/numbers.ts";
 import { TaskDialog } from "../server/task-dialog.tsx";
 
 export type EventSelection = { readonly topic: string } & (

@@ -5,8 +5,8 @@ import { Button } from "../../parts/button.tsx";
 import { notice, showNotice } from "../../state/notices.ts";
 import { toApiError } from "../../api/request.ts";
 import type { Page } from "../../state/paging.ts";
-import { download } from "../../state/take-away.ts";
-import { formatCount, plural } from "../../text/figures.ts";
+import { download } from "../../state/copy-and-download.ts";
+import { formatCount, plural } from "../../text/numbers.ts";
 
 /** The size limit of a download, which is assembled in the browser's memory. */
 const CHARACTERS_MAX = 200_000_000;

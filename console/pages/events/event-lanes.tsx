@@ -8,9 +8,9 @@ import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { pageUrl } from "../../state/address.ts";
 import { currentTime } from "../../state/clock.ts";
-import { formatDuration } from "../../text/figures.ts";
-import { describeHistoryEntry, stateNames, timelineIntervalsOf } from "./life.ts";
-import type { TimelineInterval } from "./life.ts";
+import { formatDuration } from "../../text/numbers.ts";
+import { describeHistoryEntry, stateNames, timelineIntervalsOf } from "./lifecycle.ts";
+import type { TimelineInterval } from "./lifecycle.ts";
 
 const marks = {
   waiting: "waited for a worker",

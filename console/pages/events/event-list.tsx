@@ -16,12 +16,12 @@ import { usePages } from "../../state/paging.ts";
 import { mutationCount } from "../../state/poll.ts";
 import { hasPermission } from "../../state/session.ts";
 import { escapeBytes, payloadOf } from "../../text/bytes.ts";
-import { formatCount, formatBytes } from "../../text/figures.ts";
+import { formatCount, formatBytes } from "../../text/numbers.ts";
 import { parseFilterLine } from "../../text/filter-line.ts";
 import { isHeldDueTime } from "../../text/times.ts";
 import { EventActionButtons } from "./change-events.tsx";
 import { DownloadButton } from "./download.tsx";
-import { stateNames } from "./life.ts";
+import { stateNames } from "./lifecycle.ts";
 import { lastEventList } from "./neighbours.ts";
 import { selectedTimeRange, TimeRange } from "./time-range.tsx";
 

@@ -2,7 +2,7 @@
 import { EmptyState, Loading } from "../../parts/layout.tsx";
 import { pageUrl } from "../../state/address.ts";
 import { useApiPoll } from "../../state/poll.ts";
-import { formatDuration } from "../../text/figures.ts";
+import { formatDuration } from "../../text/numbers.ts";
 import type { EventName } from "./neighbours.ts";
 
 export function MissingEvent({ topic, id }: EventName) {

@@ -9,9 +9,9 @@ import { TimeField, parseTimeField } from "../../parts/fields.tsx";
 import { currentUrlWith, urlParam, replaceUrl } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
 import { useShortcuts } from "../../state/shortcuts.ts";
-import { copyToClipboard } from "../../state/take-away.ts";
+import { copyToClipboard } from "../../state/copy-and-download.ts";
 import { formatShortTime } from "../../text/times.ts";
-import { parseTime } from "../../text/typed-times.ts";
+import { parseTime } from "../../text/parse-time.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -9,7 +9,7 @@ import { pageUrl } from "../../state/address.ts";
 import { runWithNotice } from "../../state/notices.ts";
 import { usePages } from "../../state/paging.ts";
 import { hasPermission } from "../../state/session.ts";
-import { formatCount } from "../../text/figures.ts";
+import { formatCount } from "../../text/numbers.ts";
 
 export function BlockedKeys({ topic, group }: Pick<Group, "topic" | "group">) {
   const listKey = ["blocked keys", topic, group];

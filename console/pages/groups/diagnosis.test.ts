@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { findHealthAlerts, healthHeadline } from "../overview/attention.ts";
+import { findHealthAlerts, healthHeadline } from "../overview/health-alerts.ts";
 import { formatCatchUpTime, explainBacklog } from "./diagnosis.ts";
 import type { DiagnosisInput, GroupRates } from "./diagnosis.ts";
 

@@ -1,6 +1,6 @@
 /** Estimates when a group will catch up, and explains why it has a backlog. */
 import type { Group } from "../../api/schemas.ts";
-import { formatApproximate, formatDuration, plural } from "../../text/figures.ts";
+import { formatApproximate, formatDuration, plural } from "../../text/numbers.ts";
 
 /** A group counts as late when its oldest waiting event is older than this. */
 export const LATE_MS = 60_000;

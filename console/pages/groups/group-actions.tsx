@@ -10,8 +10,8 @@ import { now } from "../../state/clock.ts";
 import { runWithNotice } from "../../state/notices.ts";
 import { usePoll } from "../../state/poll.ts";
 import { hasPermission } from "../../state/session.ts";
-import { plural, sum } from "../../text/figures.ts";
-import { parseTime } from "../../text/typed-times.ts";
+import { plural, sum } from "../../text/numbers.ts";
+import { parseTime } from "../../text/parse-time.ts";
 
 interface Props {
   readonly group: Group;

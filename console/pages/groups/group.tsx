@@ -19,17 +19,17 @@ import { currentUrlWith, pageUrl, urlParam, replaceUrl } from "../../state/addre
 import { now } from "../../state/clock.ts";
 import { useApiPoll, usePoll } from "../../state/poll.ts";
 import { hasPermission } from "../../state/session.ts";
-import { formatCount, formatDuration } from "../../text/figures.ts";
-import { parseDuration } from "../../text/typed-times.ts";
-import { useRates } from "../overview/figures.tsx";
+import { formatCount, formatDuration } from "../../text/numbers.ts";
+import { parseDuration } from "../../text/parse-time.ts";
+import { useRates } from "../overview/metrics.tsx";
 import { RecentAuditEntries } from "../server/changes.tsx";
 import { ActiveTasks } from "../server/tasks.tsx";
 import { BlockedKeys } from "./blocked-keys.tsx";
 import { blocksKeys, explainBacklog } from "./diagnosis.ts";
 import { GroupActions } from "./group-actions.tsx";
 import { groupColumns } from "./groups.tsx";
-import { useGroups } from "./paces.ts";
-import type { GroupWithRates } from "./paces.ts";
+import { useGroups } from "./group-rates.ts";
+import type { GroupWithRates } from "./group-rates.ts";
 
 const Chart = lazy(async () => (await import("../../parts/chart.tsx")).Chart);
 

@@ -7,11 +7,11 @@ import type { Column } from "../../parts/table.tsx";
 import { Age, NoValue } from "../../parts/time.tsx";
 import { pageUrl, urlParam } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
-import { formatApproximate, formatCount, plural } from "../../text/figures.ts";
+import { formatApproximate, formatCount, plural } from "../../text/numbers.ts";
 import { quoteShellArg } from "../../text/quoting.ts";
 import { LATE_MS, formatCatchUpTime } from "./diagnosis.ts";
-import { groupKeyOf, useGroups } from "./paces.ts";
-import type { GroupWithRates } from "./paces.ts";
+import { groupKeyOf, useGroups } from "./group-rates.ts";
+import type { GroupWithRates } from "./group-rates.ts";
 
 const PARTITIONS_DRAWN = 16;
 

@@ -14,7 +14,7 @@ import { usePages } from "../../state/paging.ts";
 import { useApiPoll } from "../../state/poll.ts";
 import { hasPermission, mayRunCommand } from "../../state/session.ts";
 import { escapeBytes } from "../../text/bytes.ts";
-import { plural, formatBytes } from "../../text/figures.ts";
+import { plural, formatBytes } from "../../text/numbers.ts";
 import { TaskDialog } from "../server/task-dialog.tsx";
 import { ActiveTasks } from "../server/tasks.tsx";
 import { collectionTypes } from "./collection-types.ts";

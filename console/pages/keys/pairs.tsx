@@ -10,7 +10,7 @@ import { DISPLAY_BYTES_MAX, ValueViewer } from "../../parts/value.tsx";
 import { mayRunCommand } from "../../state/session.ts";
 import { bytesOf, escapeBytes, unescapeBytes } from "../../text/bytes.ts";
 import type { Bytes } from "../../text/bytes.ts";
-import { formatBytes } from "../../text/figures.ts";
+import { formatBytes } from "../../text/numbers.ts";
 import { valueField } from "./value-field.tsx";
 
 export type NameValuePair = readonly [name: Bytes, value: Bytes];

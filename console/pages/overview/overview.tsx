@@ -12,13 +12,13 @@ import { useApiPoll, usePoll } from "../../state/poll.ts";
 import type { Poll } from "../../state/poll.ts";
 import { hasPermission, session } from "../../state/session.ts";
 import { useShortcuts } from "../../state/shortcuts.ts";
-import { formatCount } from "../../text/figures.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { PublishButton } from "../events/publish.tsx";
-import { ServerHealth } from "../server/server-facts.tsx";
+import { ServerHealth } from "../server/server-health.tsx";
 import { TopicLanes, useTopicsTimeline } from "../topics/topic-lanes.tsx";
-import { findHealthAlerts, healthHeadline } from "./attention.ts";
-import type { HealthAlert } from "./attention.ts";
-import { OverviewMetrics, useRates } from "./figures.tsx";
+import { findHealthAlerts, healthHeadline } from "./health-alerts.ts";
+import type { HealthAlert } from "./health-alerts.ts";
+import { OverviewMetrics, useRates } from "./metrics.tsx";
 import { UpcomingPeaks } from "./peaks.tsx";
 
 const LINES_FIRST = 5;

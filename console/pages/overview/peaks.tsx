@@ -9,7 +9,7 @@ import { pageUrl } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
 import { usePoll } from "../../state/poll.ts";
 import { hasPermission } from "../../state/session.ts";
-import { formatApproximate, plural, sum } from "../../text/figures.ts";
+import { formatApproximate, plural, sum } from "../../text/numbers.ts";
 
 const QUARTER_MS = 900_000;
 const BINS = 96;

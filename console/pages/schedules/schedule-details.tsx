@@ -11,7 +11,7 @@ import { pageUrl } from "../../state/address.ts";
 import { runWithNotice } from "../../state/notices.ts";
 import { hasPermission } from "../../state/session.ts";
 import { escapeBytes, payloadOf } from "../../text/bytes.ts";
-import { formatCount, formatDuration } from "../../text/figures.ts";
+import { formatCount, formatDuration } from "../../text/numbers.ts";
 import { formatFilterLine } from "../../text/filter-line.ts";
 import { describeCron } from "./cron-words.ts";
 import { NextRuns } from "./next-runs.tsx";

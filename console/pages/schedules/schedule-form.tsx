@@ -9,7 +9,7 @@ import { Field, TimeField, parseDurationField, parseTimeField } from "../../part
 import { currentTime } from "../../state/clock.ts";
 import { formatFilterLine, parseTags } from "../../text/filter-line.ts";
 import { viewerZone } from "../../text/times.ts";
-import { formatExactDuration, parseTime } from "../../text/typed-times.ts";
+import { formatExactDuration, parseTime } from "../../text/parse-time.ts";
 import { TopicField } from "../events/publish.tsx";
 import { describeCron } from "./cron-words.ts";
 import { NextRuns } from "./next-runs.tsx";

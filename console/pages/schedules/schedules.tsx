@@ -18,7 +18,7 @@ import { runWithNotice } from "../../state/notices.ts";
 import { usePoll } from "../../state/poll.ts";
 import { hasPermission } from "../../state/session.ts";
 import { useShortcuts } from "../../state/shortcuts.ts";
-import { formatCount, plural } from "../../text/figures.ts";
+import { formatCount, plural } from "../../text/numbers.ts";
 import type { Axis } from "../../text/time-scale.ts";
 import { zoneCityName } from "../../text/times.ts";
 import { describeCron } from "./cron-words.ts";

@@ -1,10 +1,10 @@
 /** Runs the editor's query. Starting a new run cancels the previous run. */
 import { signal } from "@preact/signals";
 import { queryResults } from "../../api/influxql.ts";
-import type { StatementResult } from "../../api/series-answers.ts";
+import type { StatementResult } from "../../api/series-results.ts";
 import { ApiError, toApiError } from "../../api/request.ts";
-import { ResultAccumulator } from "./gathered.ts";
-import type { LiveUpdateOptions } from "./gathered.ts";
+import { ResultAccumulator } from "./result-accumulator.ts";
+import type { LiveUpdateOptions } from "./result-accumulator.ts";
 import { errorPosition } from "./statement.ts";
 import type { ExpandedQuery } from "./statement.ts";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { open } from "../../../src/engine/open/open.ts";
 import { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import { substringRegex, quoteIdentifier, quoteLiteral } from "../../text/quoting.ts";
-import { ResultAccumulator, chartLinesOf, SERIES_MAX } from "./gathered.ts";
+import { ResultAccumulator, chartLinesOf, SERIES_MAX } from "./result-accumulator.ts";
 import {
   errorPosition,
   expandVariables,

@@ -5,7 +5,7 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import { streamQuery } from "../../api/influxql.ts";
-import type { StatementResult } from "../../api/series-answers.ts";
+import type { StatementResult } from "../../api/series-results.ts";
 import { serverUrl } from "../../api/request.ts";
 import { Button, Select } from "../../parts/button.tsx";
 import { Dialog, openDialog } from "../../parts/dialog.tsx";
@@ -16,7 +16,7 @@ import { refreshAfterMutation } from "../../state/poll.ts";
 import { hasSeriesAccess } from "../../state/session.ts";
 import { useStream } from "../../state/stream.ts";
 import { selectedTimeRange, copyLink, TimeRange } from "../events/time-range.tsx";
-import { QueryResultView } from "./answer.tsx";
+import { QueryResultView } from "./result-view.tsx";
 import { Editor } from "./editor.tsx";
 import { addRecentQuery } from "./history.ts";
 import { QueryRun } from "./query-run.ts";

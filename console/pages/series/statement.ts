@@ -1,7 +1,7 @@
 /**
  * Tokenizes, classifies and expands InfluxQL text for the editor. Only the server parses it fully.
  */
-import { parseDuration } from "../../text/typed-times.ts";
+import { parseDuration } from "../../text/parse-time.ts";
 
 export const influxqlKeywords = (
   "ALL ALTER AND AS ASC BEGIN BY CARDINALITY CONTINUOUS CREATE DATABASE DATABASES DEFAULT DELETE " +

@@ -8,8 +8,8 @@ import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { useApiPoll } from "../../state/poll.ts";
 import { hasPermission, session } from "../../state/session.ts";
-import { formatCount, formatDuration } from "../../text/figures.ts";
-import { ServerHealth } from "./server-facts.tsx";
+import { formatCount, formatDuration } from "../../text/numbers.ts";
+import { ServerHealth } from "./server-health.tsx";
 import { ShardTable } from "./shards.tsx";
 
 type Node = Cluster["nodes"][number];

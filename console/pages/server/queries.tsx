@@ -1,7 +1,7 @@
 /** The queries page, which shows running time series queries and the lag of standing queries. */
 import type { ApiResponse } from "../../api/call.ts";
 import { queryRows } from "../../api/influxql.ts";
-import type { SeriesValue } from "../../api/series-answers.ts";
+import type { SeriesValue } from "../../api/series-results.ts";
 import { useSignal } from "@preact/signals";
 import { Button } from "../../parts/button.tsx";
 import { EmptyState, PageHeading, PollResult, Section } from "../../parts/layout.tsx";
@@ -11,7 +11,7 @@ import { Age, NoValue, Time } from "../../parts/time.tsx";
 import { runWithNotice } from "../../state/notices.ts";
 import { useApiPoll, usePoll } from "../../state/poll.ts";
 import { hasSeriesAccess, session } from "../../state/session.ts";
-import { plural } from "../../text/figures.ts";
+import { plural } from "../../text/numbers.ts";
 
 type Query = ApiResponse<"listQueries">["queries"][number];
 type Standing = Readonly<

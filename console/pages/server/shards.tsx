@@ -7,7 +7,7 @@ import { Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { hasPermission } from "../../state/session.ts";
-import { formatCount, formatBytes } from "../../text/figures.ts";
+import { formatCount, formatBytes } from "../../text/numbers.ts";
 
 type Shard = Shards["shards"][number];
 

@@ -13,7 +13,7 @@ import { Dialog } from "../../parts/dialog.tsx";
 import type { FormValueGetter } from "../../parts/dialog.tsx";
 import { Field, parseNumberField } from "../../parts/fields.tsx";
 import { ErrorMessage } from "../../parts/layout.tsx";
-import { formatCount, formatDuration, plural } from "../../text/figures.ts";
+import { formatCount, formatDuration, plural } from "../../text/numbers.ts";
 import { describeTask } from "./tasks.tsx";
 
 type TaskRequest = ApiParams<typeof taskOperations.start>["body"];

@@ -9,7 +9,7 @@ import { now } from "../../state/clock.ts";
 import { runWithNotice } from "../../state/notices.ts";
 import { refreshAfterMutation, useApiPoll } from "../../state/poll.ts";
 import { hasPermission } from "../../state/session.ts";
-import { formatApproximate, formatCount, plural } from "../../text/figures.ts";
+import { formatApproximate, formatCount, plural } from "../../text/numbers.ts";
 import { formatShortTime } from "../../text/times.ts";
 
 const words = {

@@ -10,8 +10,8 @@ import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { pageUrl } from "../../state/address.ts";
 import { useStream } from "../../state/stream.ts";
-import { plural, sum } from "../../text/figures.ts";
-import { describeHistoryEntry } from "../events/life.ts";
+import { plural, sum } from "../../text/numbers.ts";
+import { describeHistoryEntry } from "../events/lifecycle.ts";
 
 const ROWS_MAX = 100;
 

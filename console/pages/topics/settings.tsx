@@ -9,8 +9,8 @@ import { PropertyList, Section } from "../../parts/layout.tsx";
 import { Time } from "../../parts/time.tsx";
 import { navigate, pageUrl } from "../../state/address.ts";
 import { hasPermission } from "../../state/session.ts";
-import { formatCount, plural, formatBytes } from "../../text/figures.ts";
-import { formatExactDuration } from "../../text/typed-times.ts";
+import { formatCount, plural, formatBytes } from "../../text/numbers.ts";
+import { formatExactDuration } from "../../text/parse-time.ts";
 import { RecentAuditEntries } from "../server/changes.tsx";
 
 const durations = [

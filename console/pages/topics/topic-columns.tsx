@@ -4,7 +4,7 @@ import type { Column } from "../../parts/table.tsx";
 import { Age, NoValue } from "../../parts/time.tsx";
 import { pageUrl } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
-import { formatCount } from "../../text/figures.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { LATE_MS } from "../groups/diagnosis.ts";
 
 /** Sorts late topics first, then topics with dead letters, and otherwise by name. */

@@ -10,7 +10,7 @@ import type { Column } from "../../parts/table.tsx";
 import { NO_RESPONSE_CODE } from "../../api/request.ts";
 import { navigate, currentUrlWith, pageUrl, urlParam } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
-import { formatCount } from "../../text/figures.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { backlogColumns, topicColumn, compareTopicsBySeverity } from "./topic-columns.tsx";
 import type { Poll } from "../../state/poll.ts";
 

@@ -8,7 +8,7 @@ import { RelativeTime } from "../../parts/time.tsx";
 import { pageUrl, urlParam } from "../../state/address.ts";
 import { useApiPoll } from "../../state/poll.ts";
 import { hasPermission } from "../../state/session.ts";
-import { formatCount, plural } from "../../text/figures.ts";
+import { formatCount, plural } from "../../text/numbers.ts";
 import { PublishButton } from "../events/publish.tsx";
 import { backlogColumns, topicColumn, compareTopicsBySeverity } from "./topic-columns.tsx";
 

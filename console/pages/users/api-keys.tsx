@@ -12,7 +12,7 @@ import { Time } from "../../parts/time.tsx";
 import { currentUrlWith, urlParam, replaceUrl } from "../../state/address.ts";
 import { useApiPoll } from "../../state/poll.ts";
 import { hasPermission } from "../../state/session.ts";
-import { copyToClipboard } from "../../state/take-away.ts";
+import { copyToClipboard } from "../../state/copy-and-download.ts";
 import { useDatabases } from "../series/databases.ts";
 
 interface Props {

@@ -1,6 +1,6 @@
 /** Describes the state of a workflow run and of its steps in English. */
 import type { WorkflowRun, WorkflowStep } from "../../api/schemas.ts";
-import { formatDuration, plural } from "../../text/figures.ts";
+import { formatDuration, plural } from "../../text/numbers.ts";
 import { formatRelativeTime, isHeldDueTime, formatShortTime } from "../../text/times.ts";
 
 const STEPS_NAMED = 3;

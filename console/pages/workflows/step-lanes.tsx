@@ -12,7 +12,7 @@ import { Time } from "../../parts/time.tsx";
 import { ValueViewer } from "../../parts/value.tsx";
 import { currentUrlWith, pageUrl, urlParam } from "../../state/address.ts";
 import { now, currentTime } from "../../state/clock.ts";
-import { formatDuration } from "../../text/figures.ts";
+import { formatDuration } from "../../text/numbers.ts";
 import { describeStepState } from "./run-state.ts";
 
 const marks = { due: "work", done: "sleep", waiting: "wait for a signal or child", dead: "failed" };

@@ -12,7 +12,7 @@ import { Time } from "../../parts/time.tsx";
 import { navigate, currentUrlWith, pageUrl, urlParam } from "../../state/address.ts";
 import { usePages } from "../../state/paging.ts";
 import { hasPermission } from "../../state/session.ts";
-import { formatDuration } from "../../text/figures.ts";
+import { formatDuration } from "../../text/numbers.ts";
 import { WORKFLOW_PREFIX } from "../../text/job-names.ts";
 import { StartDialog } from "./run-actions.tsx";
 

@@ -7,7 +7,7 @@ import type { Column } from "../../parts/table.tsx";
 import { NoValue } from "../../parts/time.tsx";
 import { pageUrl, urlParam } from "../../state/address.ts";
 import { useApiPoll } from "../../state/poll.ts";
-import { formatCount, plural } from "../../text/figures.ts";
+import { formatCount, plural } from "../../text/numbers.ts";
 
 const columns: readonly Column<Workflow>[] = [
   {

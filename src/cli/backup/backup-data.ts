@@ -10,7 +10,7 @@
  */
 import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { missingFileError } from "../../base/incomplete.ts";
+import { missingFileError } from "../../base/missing-file-error.ts";
 import { beginCopy, finishCopy, unfinishedLogPath } from "../../engine/backup/unfinished-copy.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -19,7 +19,7 @@ import { withReadOnlyFile } from "../../ports/whole-file.ts";
 import { listRunFiles } from "../../store/runs/run-tree.ts";
 import { backupNode } from "./backup-node.ts";
 import { copyFile } from "./copy-file.ts";
-import { LiveLogCopier } from "./followed-log.ts";
+import { LiveLogCopier } from "./live-log-copier.ts";
 import type { RestoreParts } from "../../engine/backup/restore-backup.ts";
 
 export interface BackupParts extends RestoreParts {

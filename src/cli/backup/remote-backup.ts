@@ -1,10 +1,10 @@
 /** Downloads a backup from a running server over HTTP. */
 import { CronosError } from "../../base/errors.ts";
 import type { BackupEnd } from "../../engine/backup/increment.ts";
-import { extractErrorMessage } from "../http-answer.ts";
+import { extractErrorMessage } from "../http-client-response.ts";
 import { HttpClient } from "../http-client.ts";
 import { resolveLogin, parseServerUrl } from "../http-target.ts";
-import { ConnectionError } from "../no-connection.ts";
+import { ConnectionError } from "../connection-error.ts";
 
 const RESPONSE_TIMEOUT_MS = 30_000;
 /**

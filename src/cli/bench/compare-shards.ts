@@ -11,8 +11,8 @@ import {
 } from "./forwarding-cost.ts";
 import type { ForwardingCost } from "./forwarding-cost.ts";
 import type { MeasurementName } from "./measurements.ts";
-import { withTemporaryServer } from "./own-server.ts";
-import type { BenchServerAddresses, TemporaryServerOptions } from "./own-server.ts";
+import { withTemporaryServer } from "./temporary-server.ts";
+import type { BenchServerAddresses, TemporaryServerOptions } from "./temporary-server.ts";
 import { waitForStableShards } from "./shard-layout.ts";
 import { shardWorkloads } from "./shard-loads.ts";
 import { moveResultRows, moveUnderLoad } from "./shard-move.ts";

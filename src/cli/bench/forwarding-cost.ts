@@ -10,7 +10,7 @@ import { assert, must } from "../../base/assert.ts";
 import type { RespCommand, RespLink } from "../transfer/resp-link.ts";
 import { commandLoops, parseRespAddress, runLoops, withRespConnections } from "./closed-loops.ts";
 import type { BenchTiming } from "./closed-loops.ts";
-import type { BenchServerAddresses } from "./own-server.ts";
+import type { BenchServerAddresses } from "./temporary-server.ts";
 import { fetchKeyPortLookup } from "./shard-layout.ts";
 import { randomBenchKey, BENCH_KEY_COUNT, BENCH_HASH_TAGS, BENCH_VALUE } from "./shard-loads.ts";
 

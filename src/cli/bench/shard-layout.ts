@@ -9,7 +9,7 @@ import type { ShardsStatus } from "../../sharding/shard-control.ts";
 import { readShards } from "../cluster/remote-shards.ts";
 import { RespLink } from "../transfer/resp-link.ts";
 import { parseRespAddress } from "./closed-loops.ts";
-import type { BenchServerAddresses } from "./own-server.ts";
+import type { BenchServerAddresses } from "./temporary-server.ts";
 
 /** The polling interval, which is also the maximum error in the measured duration of a move. */
 const POLL_MS = 50;

@@ -11,7 +11,7 @@ import {
   withRespConnections,
 } from "./closed-loops.ts";
 import type { PipelineFactory, BenchTiming } from "./closed-loops.ts";
-import type { BenchServerAddresses } from "./own-server.ts";
+import type { BenchServerAddresses } from "./temporary-server.ts";
 import { runBench } from "./run-bench.ts";
 
 const CONNECTIONS = 12;

@@ -9,7 +9,7 @@ import { RespLink } from "../transfer/resp-link.ts";
 import type { RespEndpoint } from "../transfer/resp-link.ts";
 import { parseRespAddress, withRespConnections } from "./closed-loops.ts";
 import { Histogram } from "./histogram.ts";
-import type { BenchServerAddresses } from "./own-server.ts";
+import type { BenchServerAddresses } from "./temporary-server.ts";
 import { fetchKeyPortLookup, waitForStableShards } from "./shard-layout.ts";
 import { BENCH_HASH_TAGS } from "./shard-loads.ts";
 

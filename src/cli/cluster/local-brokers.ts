@@ -15,7 +15,7 @@ import { promisify } from "node:util";
 import { must } from "../../base/assert.ts";
 import { HttpClient } from "../http-client.ts";
 import { natsConfig, quoteNatsString } from "./nats-config.ts";
-import { reservePort } from "./own-port.ts";
+import { reservePort } from "./reserve-port.ts";
 
 const ATTEMPTS_MAX = 3;
 const readyMsMax = 30_000;

@@ -13,11 +13,11 @@ import { historyFile } from "../../cluster/history.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
 import { removeStreams } from "../../cluster/remove-streams.ts";
 import { shardDirectory, shardsOfNode } from "../../engine/layout/directories.ts";
-import { streamHasRecord } from "../../log/jetstream/own-history.ts";
+import { streamHasRecord } from "../../log/jetstream/local-history.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { sleep } from "../../ports/sleep.ts";
-import { clusterJoinOptions } from "../../server/cluster-place.ts";
+import { clusterJoinOptions } from "../../server/cluster-join-options.ts";
 import type { ServerConfig } from "../../server/config/server-config.ts";
 import { repairDirectory } from "../repair-command.ts";
 

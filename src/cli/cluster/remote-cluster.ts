@@ -1,6 +1,6 @@
 /** Inspects and manages a running cluster through the HTTP interface of one of its nodes. */
 import { CronosError } from "../../base/errors.ts";
-import { extractErrorMessage } from "../http-answer.ts";
+import { extractErrorMessage } from "../http-client-response.ts";
 import { HttpClient } from "../http-client.ts";
 import type { HttpRequest } from "../http-client.ts";
 import { resolveLogin, urlWithoutCredentials as shown, parseServerUrl } from "../http-target.ts";

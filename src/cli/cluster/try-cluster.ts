@@ -14,7 +14,7 @@ import type { Readable } from "node:stream";
 import { CronosError } from "../../base/errors.ts";
 import { natsDownloadUrl, versionRisk } from "../../cluster/broker-findings.ts";
 import { currentPlatform } from "../../ports/platform.ts";
-import { waitForShutdownSignal } from "../../server/first-signal.ts";
+import { waitForShutdownSignal } from "../../server/shutdown-signal.ts";
 import { LocalBrokers, natsVersion } from "./local-brokers.ts";
 
 const names = ["n1", "n2", "n3"];

@@ -9,7 +9,7 @@ import { verifySegments } from "../../log/segments/verify-segments.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";
 import { keysPrefix } from "../../models/keys/rows.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { incomingElementPrefixes } from "../../sharding/moves/arriving-fields.ts";
+import { incomingElementPrefixes } from "../../sharding/moves/incoming-elements.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import { Store } from "../../store/store.ts";
 

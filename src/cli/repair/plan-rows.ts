@@ -12,9 +12,9 @@ import { describeRowInView } from "../../engine/open/row-names.ts";
 import type { Log } from "../../log/log.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { repairRow } from "../../store/lmdb/mend-row.ts";
-import type { DamagedRow } from "../../store/lmdb/mend-row.ts";
-import { rewindGroups } from "./bring-back.ts";
+import { repairRow } from "../../store/lmdb/repair-row.ts";
+import type { DamagedRow } from "../../store/lmdb/repair-row.ts";
+import { rewindGroups } from "./rewind-groups.ts";
 import { rebuildRow } from "./rebuild-row.ts";
 
 /**

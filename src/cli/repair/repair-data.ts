@@ -2,7 +2,7 @@
  * Repairs a stopped database for `cronosdb repair`, in this order:
  *
  *   log     truncate the log where it becomes unreadable (log/segments/cut-log.ts)
- *   runs    correct or empty damaged pages (store/runs/mend-runs.ts)
+ *   runs    correct or empty damaged pages (store/runs/repair-runs.ts)
  *   order   sort misplaced rows, which lookups miss (store/lmdb/rebuild-lmdb-tree.ts)
  *   store   rewrite or delete damaged rows (plan-rows.ts)
  *   keys    correct inconsistent rows (models/keys/check-keys.ts)
@@ -26,10 +26,10 @@ import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { incomingElementPrefixes } from "../../sharding/moves/arriving-fields.ts";
+import { incomingElementPrefixes } from "../../sharding/moves/incoming-elements.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { LmdbTreeReport } from "../../store/lmdb/verify-lmdb-tree.ts";
-import { repairRuns } from "../../store/runs/mend-runs.ts";
+import { repairRuns } from "../../store/runs/repair-runs.ts";
 import { recoverRowValues, repairRows } from "./plan-rows.ts";
 import { withStoppedShard } from "./stopped-shard.ts";
 

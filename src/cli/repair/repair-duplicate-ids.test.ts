@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { runShards } from "../../../test/support/linked-shards.ts";
-import { shardKeyValueFor, plantDuplicates } from "../../../test/support/spread-buckets.ts";
+import { shardKeyValueFor, plantDuplicates } from "../../../test/support/sharded-buckets.ts";
 import { must } from "../../base/assert.ts";
 import { hashedKeyPattern } from "../../models/documents/placement.ts";
 import { globalNamespaceId } from "../../models/namespaces/rows.ts";

@@ -7,10 +7,10 @@
 import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { listNonMetaShards, shardDirectory } from "../../engine/layout/directories.ts";
 import { storedShardCount } from "../../engine/layout/rows.ts";
-import { checkShardsExist } from "../../engine/open/own-directories.ts";
+import { checkShardsExist } from "../../engine/open/shard-directories.ts";
 import { BucketWriter, documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { BucketCatalog, NAME_BYTES_MAX, newUuid } from "../../models/documents/catalog.ts";

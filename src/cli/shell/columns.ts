@@ -1,11 +1,11 @@
 /**
  * Defines the common column types, and prints a command's result as a list or as a single outcome.
  */
-import { countText, humanDuration, timeText } from "./people-text.ts";
+import { countText, humanDuration, timeText } from "./human-readable.ts";
 import { escapeBytes, safeJson, safeLine } from "./safe-text.ts";
 import { Table } from "./table.ts";
 import type { Column, OutputContext } from "./table.ts";
-import { TIME_MAX } from "./typed-time.ts";
+import { TIME_MAX } from "./parse-user-time.ts";
 
 type Accessor<Row, Value> = (row: Row) => Value | undefined;
 

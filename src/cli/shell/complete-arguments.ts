@@ -2,14 +2,14 @@
  * Completes a `cronosdb` command line, using the command tree and names fetched from the server.
  */
 import type { Command, Option } from "commander";
-import { COMPLETION_MS_MAX, completeBuiltinArguments } from "./complete-word.ts";
+import { COMPLETION_MS_MAX, completeBuiltinArguments } from "./complete-builtin.ts";
 import { completeFilesMarker } from "./completion-scripts.ts";
 import type { ShellProcess } from "./machine.ts";
 import { safeLine } from "./safe-text.ts";
 import { databaseNames, namespaceNames } from "./server-names.ts";
 import { CommandContext, ShellSession } from "./session.ts";
 import { tokenFromArgument } from "./tokens.ts";
-import { findBuiltinCommand } from "./words.ts";
+import { findBuiltinCommand } from "./builtin-commands.ts";
 
 interface Line {
   readonly command: Command;

@@ -6,7 +6,7 @@ import { readdir } from "node:fs/promises";
 import type { CompleterResult } from "node:readline";
 import { quoteName } from "../../influxql/quote.ts";
 import { ParsedArguments } from "./arguments.ts";
-import { COMPLETION_MS_MAX, completeBuiltinArguments } from "./complete-word.ts";
+import { COMPLETION_MS_MAX, completeBuiltinArguments } from "./complete-builtin.ts";
 import { safeLine } from "./safe-text.ts";
 import {
   columnNames,
@@ -19,11 +19,11 @@ import {
 } from "./server-names.ts";
 import { CommandContext } from "./session.ts";
 import type { ShellSession } from "./session.ts";
-import { metaCommands } from "./shell-commands.ts";
+import { metaCommands } from "./meta-commands.ts";
 import { influxqlVerbs, classifyLine } from "./statement.ts";
 import { outputFormats } from "./formats.ts";
 import { tokenize, quoteToken } from "./tokens.ts";
-import { builtinCommands } from "./words.ts";
+import { builtinCommands } from "./builtin-commands.ts";
 import { cityOfTimeZone } from "../../base/time-zone.ts";
 
 const CANDIDATES_MAX = 400;

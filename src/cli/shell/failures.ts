@@ -1,6 +1,6 @@
 /** Defines the errors that end a shell command, and the exit status of each. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { ConnectionError } from "../no-connection.ts";
+import { ConnectionError } from "../connection-error.ts";
 
 export const shellExitCodes = {
   ok: 0,

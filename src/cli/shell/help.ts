@@ -6,8 +6,8 @@ import { safeLine } from "./safe-text.ts";
 import type { CommandContext } from "./session.ts";
 import { influxqlVerbs, namesSharedWithRedis } from "./statement.ts";
 import { formatNameValueLines } from "./table.ts";
-import { argumentHelpLines, usageOf } from "./word-grammar.ts";
-import { findBuiltinCommand, builtinCommands } from "./words.ts";
+import { argumentHelpLines, usageOf } from "./builtin-grammar.ts";
+import { findBuiltinCommand, builtinCommands } from "./builtin-commands.ts";
 
 export interface HelpEntry {
   readonly usage: string;

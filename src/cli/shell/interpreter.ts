@@ -7,7 +7,7 @@ import { unreachable } from "../../base/assert.ts";
 import { nearestName, correctObviousTypo } from "../../base/nearest-name.ts";
 import { sourceBytes, gunzipIfNeeded } from "../transfer/source-bytes.ts";
 import { sourceText } from "../transfer/source-text.ts";
-import { readScriptCommands } from "./commands-in.ts";
+import { readScriptCommands } from "./command-buffer.ts";
 import { editText } from "./edit-text.ts";
 import {
   OutputClosed,
@@ -16,17 +16,17 @@ import {
   UnknownCommand,
   usageError,
 } from "./failures.ts";
-import { humanDuration } from "./people-text.ts";
+import { humanDuration } from "./human-readable.ts";
 import { RedisCommands } from "./redis-commands.ts";
-import { runBuiltin } from "./run-word.ts";
+import { runBuiltin } from "./run-builtin.ts";
 import { commandNames } from "./server-names.ts";
 import type { CommandContext, ShellSession } from "./session.ts";
-import { metaCommandNamed } from "./shell-commands.ts";
-import type { ShellControl } from "./shell-commands.ts";
+import { metaCommandNamed } from "./meta-commands.ts";
+import type { ShellControl } from "./meta-commands.ts";
 import { bareMetaCommands, influxqlVerbs, classifyLine } from "./statement.ts";
 import type { ShellStatement } from "./statement.ts";
 import { tokenize } from "./tokens.ts";
-import { builtinCommands } from "./words.ts";
+import { builtinCommands } from "./builtin-commands.ts";
 
 /** The maximum nesting depth of scripts that include other scripts. */
 const LEVELS_MAX = 8;

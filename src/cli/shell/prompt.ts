@@ -2,9 +2,9 @@
  * Runs the interactive shell: prints the greeting, then reads and runs commands until the user
  * exits.
  */
-import { CommandBuffer } from "./commands-in.ts";
+import { CommandBuffer } from "./command-buffer.ts";
 import { completeLine } from "./complete-line.ts";
-import { ConnectionError } from "../no-connection.ts";
+import { ConnectionError } from "../connection-error.ts";
 import { Interrupted, OutputClosed, ServerError, UnknownCommand } from "./failures.ts";
 import { CommandHistory, historyFile } from "./history.ts";
 import type { Interpreter } from "./interpreter.ts";
@@ -12,7 +12,7 @@ import { runRedisOverHttp } from "./redis-commands.ts";
 import { safeLine } from "./safe-text.ts";
 import type { CommandContext, ShellSession } from "./session.ts";
 import { classifyLine } from "./statement.ts";
-import { failureText } from "./tell-failure.ts";
+import { failureText } from "./failure-text.ts";
 import { displayWidth } from "./text-width.ts";
 
 const PASSWORD_TRIES_MAX = 3;

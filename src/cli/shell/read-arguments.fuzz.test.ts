@@ -7,7 +7,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { builtinParameters } from "./parameters.ts";
 import { readArguments } from "./read-arguments.ts";
 import { tokenFromArgument } from "./tokens.ts";
-import { builtinCommands } from "./words.ts";
+import { builtinCommands } from "./builtin-commands.ts";
 import { ShellTimeZone } from "./zone.ts";
 
 const moment = {

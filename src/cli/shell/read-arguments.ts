@@ -20,10 +20,10 @@ import { suggestionSuffix, usageError } from "./failures.ts";
 import type { ParameterName, ValueKind } from "./parameters.ts";
 import { tokenFromArgument } from "./tokens.ts";
 import type { Token } from "./tokens.ts";
-import { continuesTime, parseUserDuration, parseUserTime } from "./typed-time.ts";
-import { keywordsOf, parameterOf, positionalsOf, usageOf } from "./word-grammar.ts";
-import type { PositionalParameter } from "./word-grammar.ts";
-import type { BuiltinCommand } from "./words.ts";
+import { continuesTime, parseUserDuration, parseUserTime } from "./parse-user-time.ts";
+import { keywordsOf, parameterOf, positionalsOf, usageOf } from "./builtin-grammar.ts";
+import type { PositionalParameter } from "./builtin-grammar.ts";
+import type { BuiltinCommand } from "./builtin-commands.ts";
 import type { ShellTimeZone } from "./zone.ts";
 
 export interface TimeContext {

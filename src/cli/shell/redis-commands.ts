@@ -9,9 +9,9 @@
 import { isUtf8 } from "node:buffer";
 import { databasePath } from "../../models/namespaces/databases.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
-import { ConnectionError } from "../no-connection.ts";
+import { ConnectionError } from "../connection-error.ts";
 import { ServerError, usageError } from "./failures.ts";
-import { apiPath } from "./http-link.ts";
+import { apiPath } from "./shell-http-client.ts";
 import type { Login } from "../http-target.ts";
 import { formatPushMessage, formatReplyLines } from "./reply-lines.ts";
 import { findRespAddress } from "./resp-address.ts";

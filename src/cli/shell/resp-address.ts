@@ -4,7 +4,7 @@
  */
 import { urlWithoutCredentials, parseServerUrl } from "../http-target.ts";
 import { ServerError, usageError } from "./failures.ts";
-import { apiPath } from "./http-link.ts";
+import { apiPath } from "./shell-http-client.ts";
 import type { RespAddress } from "./resp-connection.ts";
 import type { CommandContext } from "./session.ts";
 

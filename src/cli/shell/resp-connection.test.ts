@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { ConnectionError } from "../no-connection.ts";
+import { ConnectionError } from "../connection-error.ts";
 import { RespConnection } from "./resp-connection.ts";
 
 test("RespConnection distinguishes pushes from replies, and closes on abort", async (t) => {

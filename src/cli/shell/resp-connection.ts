@@ -5,7 +5,7 @@
 import { jsonReply } from "../../protocols/resp/json-reply.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
 import type { Login } from "../http-target.ts";
-import { CONNECT_MS_MAX, ConnectionError } from "../no-connection.ts";
+import { CONNECT_MS_MAX, ConnectionError } from "../connection-error.ts";
 import { RespLink } from "../transfer/resp-link.ts";
 import { ServerError, usageError } from "./failures.ts";
 

@@ -1,10 +1,10 @@
 /** Runs InfluxQL statements, and the INSERT command known from InfluxDB's shell. */
-import { isWriteStatement } from "../../influxql/changes-something.ts";
+import { isWriteStatement } from "../../influxql/is-write-statement.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
 import type { Statement } from "../../influxql/ast.ts";
-import type { StatementResponse } from "./answers.ts";
+import type { StatementResponse } from "./responses.ts";
 import { ServerError, usageError } from "./failures.ts";
 import { parseJsonWithBigints, SeriesTables } from "./series-tables.ts";
 import type { CommandContext } from "./session.ts";

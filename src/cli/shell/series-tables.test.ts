@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ShellMachine } from "../../../test/support/shell-machine.ts";
 import { parseJsonWithBigints, SeriesTables } from "./series-tables.ts";
-import type { StatementResponse } from "./answers.ts";
+import type { StatementResponse } from "./responses.ts";
 import { ShellSession } from "./session.ts";
 
 const part = (host: string): string => {

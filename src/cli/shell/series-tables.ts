@@ -3,9 +3,9 @@
  * headed by its name and tags. In other formats, and in streams where series are interleaved, the
  * name and tags are columns of each row.
  */
-import type { StatementResponse, SeriesResponse } from "./answers.ts";
+import type { StatementResponse, SeriesResponse } from "./responses.ts";
 import { tagsText } from "./columns.ts";
-import { timeText } from "./people-text.ts";
+import { timeText } from "./human-readable.ts";
 import { safeLine } from "./safe-text.ts";
 import { Table } from "./table.ts";
 import type { Column, OutputContext } from "./table.ts";

@@ -3,9 +3,9 @@
  * suggestions.
  */
 import { quoteName } from "../../influxql/quote.ts";
-import type { EventResponse, SearchResponse } from "./answers.ts";
+import type { EventResponse, SearchResponse } from "./responses.ts";
 import type { ParsedArguments } from "./arguments.ts";
-import { apiPath } from "./http-link.ts";
+import { apiPath } from "./shell-http-client.ts";
 import type { ParameterName } from "./parameters.ts";
 import { runRedisOverHttp } from "./redis-commands.ts";
 import type { CommandContext } from "./session.ts";

@@ -1,14 +1,14 @@
 /**
  * The entry points of `cronosdb shell` and the built-in subcommands. Each returns the exit status.
  */
-import { ConnectionError } from "../no-connection.ts";
+import { ConnectionError } from "../connection-error.ts";
 import { shellExitCodes, exitCodeOf } from "./failures.ts";
 import type { ShellProcess } from "./machine.ts";
-import { runBuiltin } from "./run-word.ts";
+import { runBuiltin } from "./run-builtin.ts";
 import { ShellSession } from "./session.ts";
 import type { SessionOptions } from "./session.ts";
-import { failureText } from "./tell-failure.ts";
-import type { BuiltinCommand } from "./words.ts";
+import { failureText } from "./failure-text.ts";
+import type { BuiltinCommand } from "./builtin-commands.ts";
 
 export interface ShellOptions extends SessionOptions {
   /** The commands given with -c, which run instead of reading standard input. */

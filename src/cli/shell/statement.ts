@@ -2,12 +2,12 @@
  * Determines the language of an input line from its first words.
  *
  *   \…  help  use  exit     a meta-command
- *   a name in words.ts      a built-in command; upper-case PUBLISH, WATCH and MOVE are Redis
+ *   a name in builtin-commands.ts      a built-in command; upper-case PUBLISH, WATCH and MOVE are Redis
  *   SELECT, SHOW, DROP …    InfluxQL; SELECT with only a number is Redis
  *   anything else           a Redis command
  */
-import { findBuiltinCommand } from "./words.ts";
-import type { BuiltinCommand } from "./words.ts";
+import { findBuiltinCommand } from "./builtin-commands.ts";
+import type { BuiltinCommand } from "./builtin-commands.ts";
 
 export type ShellStatement =
   | { readonly kind: "nothing" }

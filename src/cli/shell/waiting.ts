@@ -1,6 +1,6 @@
 /** Polls the server for results that are not ready, and reconnects interrupted streams. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { ConnectionError } from "../no-connection.ts";
+import { ConnectionError } from "../connection-error.ts";
 import { ServerError } from "./failures.ts";
 import type { CommandContext } from "./session.ts";
 

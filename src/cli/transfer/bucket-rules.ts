@@ -4,7 +4,7 @@ import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import type { DocumentRules } from "./document-rules.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import { parseStoredDocument } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { noteUncheckedRules } from "./unchecked-limits.ts";

@@ -3,7 +3,7 @@
  * import cannot preserve.
  */
 import { META_BYTES_MAX, PRIORITY_MAX } from "../../models/events/messages/event-error.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespLink } from "./resp-link.ts";
 

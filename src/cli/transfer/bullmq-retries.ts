@@ -4,7 +4,7 @@
  */
 import type { JobOptions } from "./bullmq-schedule.ts";
 import type { TopicRetrySettings } from "./bullmq-target.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 
 /** The upper limits of a topic's retry settings. */
 const ATTEMPTS_MAX = 1_000_000;

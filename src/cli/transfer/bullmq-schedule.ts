@@ -9,10 +9,10 @@ import { keyU48Max } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { checkCronRule, nextInstant } from "../../models/events/schedules/cron.ts";
 import type { CronRule } from "../../models/events/schedules/cron.ts";
-import { parseIntervalRule } from "../../models/events/schedules/every-line.ts";
+import { parseIntervalRule } from "../../models/events/schedules/interval-rule.ts";
 import { NAME_CHARACTERS_MAX } from "../../models/events/schedules/schedule.ts";
 import { cronOfPattern } from "./bullmq-pattern.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 
 /** The maximum number of runs that are computed to convert a pattern's run limit to an end time. */
 const LIMIT_MAX = 10_000;

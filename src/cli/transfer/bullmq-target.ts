@@ -4,8 +4,8 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { CronRule } from "../../models/events/schedules/cron.ts";
-import { extractErrorMessage } from "../http-answer.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { extractErrorMessage } from "../http-client-response.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferFlags } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 

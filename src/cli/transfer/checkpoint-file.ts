@@ -17,8 +17,8 @@ import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { urlWithoutCredentials } from "../http-target.ts";
 import type { Checkpoint } from "./checkpoint.ts";
-import { serverUrl } from "./server-link.ts";
-import type { ServerConnectionOptions } from "./server-link.ts";
+import { serverUrl } from "./transfer-http-client.ts";
+import type { ServerConnectionOptions } from "./transfer-http-client.ts";
 
 /** The interval between saves, which bounds the work to repeat if the process is killed. */
 const SAVE_MS = 1_000;

@@ -6,14 +6,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { interruptAndResume, runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportRedis } from "./export-redis.ts";
 import { importInflux } from "./import-influx.ts";
 import { importRedis } from "./import-redis.ts";
 import { importRows } from "./import-rows.ts";
 import { openCronosRespClient } from "./redis-links.ts";
 import { runInfluxQuery } from "./series-schema.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 function fileOf(t: TestContext, count: number, lineOf: (at: number) => string): string {

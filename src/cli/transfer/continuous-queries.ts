@@ -3,7 +3,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { runInfluxQuery } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 export interface ContinuousQuery {

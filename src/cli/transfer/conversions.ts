@@ -1,5 +1,5 @@
 /** Counts, for the summary, the values that an import guesses, converts or leaves out. */
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 
 /** The maximum number of (column, conversion) pairs to list. The rest are reported as one total. */
 const LISTED_MAX = 100;

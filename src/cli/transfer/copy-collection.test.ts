@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { MongoClient, ObjectId } from "mongodb";
 import { interruptAndResume, runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
 import type { TransferTally } from "./transfer-tally.ts";

@@ -8,7 +8,7 @@ import { ObjectId } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { withNewId } from "../../models/documents/bucket-writer.ts";
 import { CHECKPOINT_END } from "./checkpoint.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { documentDigest } from "./document-digest.ts";
 import { BATCH_DOCUMENTS_MAX } from "./document-sink.ts";
 import { documentLabel } from "./insert-batch.ts";
@@ -25,7 +25,7 @@ import {
   measurementsOf,
   withUniqueId,
 } from "./mongo-timeseries.ts";
-import { PipelinedSender } from "./one-ahead.ts";
+import { PipelinedSender } from "./pipelined-sender.ts";
 import { compareWithStored } from "./stored-documents.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 

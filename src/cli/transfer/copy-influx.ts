@@ -7,7 +7,7 @@ import { printStatement } from "../../influxql/print-statement.ts";
 import { CHECKPOINT_END } from "./checkpoint.ts";
 import { continuousQueries, createQueries } from "./continuous-queries.ts";
 import { LinePointParser } from "./line-points.ts";
-import { PipelinedSender } from "./one-ahead.ts";
+import { PipelinedSender } from "./pipelined-sender.ts";
 import { PointSink } from "./point-sink.ts";
 import { readPointsByTime } from "./read-points.ts";
 import type { MeasurementInPolicy } from "./read-points.ts";
@@ -19,7 +19,7 @@ import {
   quotedName,
   queryRows,
 } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { incompletePredictionNote, WriteRules } from "./write-rules.ts";
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { importInflux } from "./import-influx.ts";
 import type { InfluxImportFlags } from "./import-influx.ts";
 import { runInfluxQuery, queryRows } from "./series-schema.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 
 const bob = String.raw`"b\"b"`;
 const definitions = `CREATE DATABASE a; CREATE DATABASE b;

@@ -5,7 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { isCronosError } from "../../base/errors.ts";
 import { runInfluxQuery, quotedName, queryRows } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 export interface UserCopyOptions {

@@ -11,7 +11,7 @@ import { inferCsvColumns } from "./column-types.ts";
 import type { ColumnOptions } from "./column-types.ts";
 import { cellForMessage } from "./conversions.ts";
 import type { CountConversion } from "./conversions.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { cellValue, isSpreadsheetDayNumber } from "./csv-columns.ts";
 import type { ColumnType, CsvColumn } from "./csv-columns.ts";
 import { detectCsvHeader, delimiterNames, statedDelimiter } from "./csv-header.ts";

@@ -6,7 +6,7 @@ import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { DocumentSink } from "./document-sink.ts";
 import type { DocumentTarget } from "./document-sink.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 test("DocumentSink writes each document once, however often it runs", async () => {

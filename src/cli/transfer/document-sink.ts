@@ -5,8 +5,8 @@
  * same ids.
  */
 import { createHash } from "node:crypto";
-import { extractErrorMessage } from "../http-answer.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import { extractErrorMessage } from "../http-client-response.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import {
@@ -21,7 +21,7 @@ import { bucketPath, bucketRules } from "./bucket-rules.ts";
 import { CountingCheckpoint } from "./checkpoint.ts";
 import { documentDigest } from "./document-digest.ts";
 import type { DocumentRules } from "./document-rules.ts";
-import { PipelinedSender } from "./one-ahead.ts";
+import { PipelinedSender } from "./pipelined-sender.ts";
 import { sortableNumber, SortedLines } from "./sorted-lines.ts";
 import { parseStoredDocument } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";

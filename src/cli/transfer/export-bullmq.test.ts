@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { Queue } from "bullmq";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportBullmq } from "./export-bullmq.ts";
 import { importBullmq } from "./import-bullmq.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 
 const at = 4_000_000_000_000;
 const events = [

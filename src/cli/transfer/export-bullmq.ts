@@ -7,8 +7,8 @@ import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { BullmqQueue } from "./bullmq-queue.ts";
 import type { AddJobResult, BullJob, RepeatOptions } from "./bullmq-queue.ts";
 import { RedisNodes } from "./redis-nodes.ts";
-import { TransferHttpClient } from "./server-link.ts";
-import type { ServerConnectionOptions } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
+import type { ServerConnectionOptions } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const PAGE = 500;

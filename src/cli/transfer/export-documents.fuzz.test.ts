@@ -10,7 +10,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { needsTextApostrophe } from "./cell-marks.ts";
 import { csvSource } from "./csv-source.ts";
 import { exportDocumentsAsCsv } from "./export-documents.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const parts = [...`'"=-,.;|%()[]{}/: \n\t01e`, "234", "May", "NA", "null", "\\N", "true", "x"];

@@ -7,7 +7,7 @@ import { csvSource } from "./csv-source.ts";
 import { DocumentSink } from "./document-sink.ts";
 import { exportDocumentsAsNdjson, exportDocumentsAsCsv } from "./export-documents.ts";
 import { ndjsonSource } from "./ndjson-source.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 /** These values are easily mistaken for other types. */

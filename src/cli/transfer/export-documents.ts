@@ -11,10 +11,10 @@ import { addTextApostrophe } from "./cell-marks.ts";
 import { NULL_CELL } from "./cell-values.ts";
 import { ColumnProfile } from "./column-profile.ts";
 import { inferCsvColumns } from "./column-types.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { stringWithSignedZero } from "./line-protocol.ts";
 import type { WriteText } from "./output.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import { isAmbiguousExtendedJson, parseStoredDocument } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { BSON, MongoClient } from "mongodb";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
 import type { MongoTransferFlags } from "./mongo-links.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportRedis } from "./export-redis.ts";
 import { importRedis } from "./import-redis.ts";
 import { openCronosRespClient, openRedis } from "./redis-links.ts";

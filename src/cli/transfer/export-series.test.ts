@@ -7,7 +7,7 @@ import { runExport } from "./run-export.ts";
 import { exportPoints, exportQuery } from "./export-series.ts";
 import type { QueryExportOptions } from "./export-series.ts";
 import { LineProtocolImporter } from "./line-file.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const lines = String.raw`a\ b\,c,t\ 1=x\,\ y\=z f=1,i=9007199254740993i,s="=q\"uo\\te",e="" 17

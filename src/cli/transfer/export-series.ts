@@ -15,12 +15,12 @@ import {
   queryRows,
 } from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import { reportSetTypeLosses } from "./set-type-losses.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Source, Statement } from "../../influxql/ast.ts";
-import { isWriteStatement } from "../../influxql/changes-something.ts";
+import { isWriteStatement } from "../../influxql/is-write-statement.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";

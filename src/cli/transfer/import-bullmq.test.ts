@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { FlowProducer, Queue } from "bullmq";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportBullmq } from "./export-bullmq.ts";
 import { importBullmq } from "./import-bullmq.ts";
 import type { BullmqImportFlags } from "./import-bullmq.ts";
 import { openRedis } from "./redis-links.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 interface Named {

@@ -30,7 +30,7 @@ import {
 import type { RedisHashFields } from "./bullmq-schedule.ts";
 import { BullmqTarget } from "./bullmq-target.ts";
 import type { JobEvent } from "./bullmq-target.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";

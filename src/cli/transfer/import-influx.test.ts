@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { freePort, requireServer } from "../../../test/support/real-server.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { until } from "../../../test/support/until.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { importInflux } from "./import-influx.ts";
 
 test("importInflux() copies everything from an influxd with max-row-limit", async (t) => {

@@ -8,7 +8,7 @@ import { copyUsers } from "./copy-users.ts";
 import { LineProtocolImporter } from "./line-file.ts";
 import { repeatableInput } from "./repeatable-input.ts";
 import { listDatabases as databasesOf } from "./series-schema.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import { reportSetTypeLosses } from "./set-type-losses.ts";
 import { subscriptionsOf } from "./subscriptions.ts";
 import type { TransferFlags } from "./transfer-options.ts";

@@ -11,7 +11,7 @@ import { printExtendedJson } from "../../bson/extended-json.ts";
 import { DOCUMENT_BYTES_MAX, withIdFirst } from "../../models/documents/bucket-writer.ts";
 import { copyCollection } from "./copy-collection.ts";
 import type { CollectionTarget } from "./copy-collection.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { sendDocuments } from "./document-sink.ts";
 import { documentLabel, prepareInsertBatch } from "./insert-batch.ts";
 import { folderCollections, serverCollections } from "./mongo-collections.ts";
@@ -20,9 +20,9 @@ import { isAccountCollection } from "./mongo-internals.ts";
 import { isMongoUrl, openMongodb, openCronosMongoClient } from "./mongo-links.ts";
 import type { MongoTransferFlags } from "./mongo-links.ts";
 import { dryRunTarget } from "./mongo-prediction.ts";
-import type { MongoScratchDatabase } from "./mongo-rehearsal.ts";
+import type { MongoScratchDatabase } from "./mongo-scratch-database.ts";
 import { reportUnappliedOplog } from "./oplog-file.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /** As JSON, a document takes up to 16 times its size, and the server accepts lines of 32 MB. */
@@ -44,7 +44,8 @@ export async function importMongodb(
   let rehearsal: MongoScratchDatabase | undefined;
   try {
     to = await (isDryRun ? openIfRunning(given, tally) : openCronosMongoClient(given));
-    if (isDryRun) rehearsal = await (await import("./mongo-rehearsal.ts")).openScratchDatabase();
+    if (isDryRun)
+      rehearsal = await (await import("./mongo-scratch-database.ts")).openScratchDatabase();
     const link = new TransferHttpClient(given);
     const selection = { wanted: database, tally, isMongodb: true };
     const collections = from

@@ -5,7 +5,7 @@
 import { checkedRdbPath } from "./append-only-files.ts";
 import { CountingCheckpoint } from "./checkpoint.ts";
 import type { Checkpoint } from "./checkpoint.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { readRdb } from "./read-rdb.ts";
 import { readRedis } from "./read-redis.ts";
 import { isWantedDatabase, LIBRARIES_NOT_COPIED } from "./redis-keys.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { serveHttpDocuments } from "../../../test/support/http-documents.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { importRows } from "./import-rows.ts";
 import type { RowImportFlags } from "./import-rows.ts";
 import { TransferTally } from "./transfer-tally.ts";

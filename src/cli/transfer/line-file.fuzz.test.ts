@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { LineProtocolImporter } from "./line-file.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const field = fc.tuple(

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { LineProtocolImporter } from "./line-file.ts";
 import type { LineProtocolTarget } from "./line-file.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const exported = `# INFLUXDB EXPORT: 1677-09-21T00:12:43Z - 2262-04-11T23:47:16Z

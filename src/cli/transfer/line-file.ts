@@ -1,15 +1,15 @@
-/** Writes a file of line protocol in blocks, after line-survey.ts has examined all of it. */
+/** Writes a file of line protocol in blocks, after line-precheck.ts has examined all of it. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { createQueries } from "./continuous-queries.ts";
 import { lineBlocks } from "./line-blocks.ts";
 import type { DdlLine, LineBlock } from "./line-blocks.ts";
 import { LinePointParser } from "./line-points.ts";
-import { LineProtocolPrecheck } from "./line-survey.ts";
-import { PipelinedSender } from "./one-ahead.ts";
+import { LineProtocolPrecheck } from "./line-precheck.ts";
+import { PipelinedSender } from "./pipelined-sender.ts";
 import { PointSink } from "./point-sink.ts";
 import type { PointBatch, PointTarget } from "./point-sink.ts";
 import { runInfluxQuery, listDatabases, quotedName } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /**

@@ -4,7 +4,10 @@ import { precisionOf, pointTimeFromMs } from "../../models/series/catalog/precis
 import type { PointTime } from "../../models/series/catalog/precision.ts";
 import { fieldTypeName } from "../../models/series/columns/field-type.ts";
 import { fromBinaryString } from "../../models/series/index/series-tags.ts";
-import { invalidUtf8Message, appendLikelyCause } from "../../models/series/lines/line-cause.ts";
+import {
+  invalidUtf8Message,
+  appendLikelyCause,
+} from "../../models/series/lines/parse-error-hints.ts";
 import {
   byte,
   endOfFieldKey,

@@ -1,5 +1,5 @@
 /**
- * The fast path of line-survey.ts. Most lines repeat the series, fields and types of an earlier
+ * The fast path of line-precheck.ts. Most lines repeat the series, fields and types of an earlier
  * line in the same shard group, so they are accepted too. One regular expression recognizes such
  * lines, and all others are fully parsed.
  */

@@ -3,7 +3,7 @@ import { MongoClient } from "mongodb";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { parseServerUrl } from "../http-target.ts";
-import { serverLogin, serverUrl } from "./server-link.ts";
+import { serverLogin, serverUrl } from "./transfer-http-client.ts";
 import type { TransferFlags } from "./transfer-options.ts";
 
 const CONNECT_MS_MAX = 10_000;

@@ -5,7 +5,7 @@ import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { copyCollection } from "./copy-collection.ts";
 import { dryRunTarget } from "./mongo-prediction.ts";
-import { openScratchDatabase } from "./mongo-rehearsal.ts";
+import { openScratchDatabase } from "./mongo-scratch-database.ts";
 
 test("dryRunTarget() checks the source's unique indexes without a server", async (t) => {
   const { client, close } = await openScratchDatabase();

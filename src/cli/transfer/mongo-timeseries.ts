@@ -10,7 +10,7 @@ import { BsonDate, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { idKeyOf, withIdFirst, withNewId } from "../../models/documents/bucket-writer.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { documentDigest } from "./document-digest.ts";
 import type { DocumentWithPosition, MongoCollection } from "./mongo-collections.ts";
 import { documentFrom, subdocumentOf, withoutFields } from "./document-fields.ts";

@@ -5,7 +5,7 @@
 import { readField } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { readBsonDocuments, findOplogFile } from "./mongo-collections.ts";
 import { isSkippedCollection } from "./mongo-internals.ts";
 import { sourceBytes } from "./source-bytes.ts";

@@ -4,11 +4,11 @@ import type { TestContext } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { freePort } from "../../../test/support/real-server.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { importInflux } from "./import-influx.ts";
 import { LineProtocolImporter } from "./line-file.ts";
 import { runInfluxQuery, queryRows } from "./series-schema.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 
 const query = (name: string, call: string): string => {
   const select = `SELECT ${call}(v) INTO o FROM m GROUP BY time(1h)`;

@@ -2,7 +2,7 @@
  * Finds the rows of an import that share their time and tags, and so become one point. The points
  * are sorted on disk, so the input may have any size and order.
  */
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { sortableNumber, SortedLines } from "./sorted-lines.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { PointSink } from "./point-sink.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const quiet = { write: undefined, now: () => 0 };

@@ -2,8 +2,8 @@
  * Writes line protocol to the server. If a batch is partly rejected, the first bad lines are found
  * by bisection. Resending stored lines is harmless as long as every line has a timestamp.
  */
-import { extractErrorMessage } from "../http-answer.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import { extractErrorMessage } from "../http-client-response.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 export interface PointTarget {

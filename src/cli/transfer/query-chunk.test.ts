@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQueryChunk } from "./query-chunk.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 
 test("parseQueryChunk() keeps large integers, and throws the error of a statement", () => {
   const link = new TransferHttpClient({ server: "http://localhost" });

@@ -2,7 +2,7 @@
  * Parses a chunk of a query response, preserving the large integers that JSON.parse() would round.
  */
 import type { SeriesTable } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 
 interface QueryChunk {
   readonly error?: string;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { openCronosRespClient } from "./redis-links.ts";
 import { runInfluxQuery } from "./series-schema.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 
 function limit(link: TransferHttpClient, whose: string, limits: object): Promise<string> {
   const headers = { "content-type": "application/json" };

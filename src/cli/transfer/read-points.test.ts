@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { nanosecondsOf, readPoints } from "./read-points.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 
 test("nanosecondsOf() keeps every digit, also before 1970", () => {
   const cases = {

@@ -16,7 +16,7 @@ import {
   queryRows,
 } from "./series-schema.ts";
 import type { FieldKind, MeasurementRef, SeriesTable } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import { seriesKey } from "../../models/series/lines/series-key.ts";
 
 const CHUNK_ROWS = 10_000;

@@ -11,14 +11,14 @@ import { startRedisServer } from "../../../test/support/redis-server.ts";
 import { interruptAndResume, runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { until } from "../../../test/support/until.ts";
 import { flatParts } from "../../../test/support/value-parts.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportBullmq } from "./export-bullmq.ts";
 import { exportRedis } from "./export-redis.ts";
 import { importBullmq } from "./import-bullmq.ts";
 import { importRedis } from "./import-redis.ts";
 import { readRdb } from "./read-rdb.ts";
 import { RespLink } from "./resp-link.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 
 async function redis(t: TestContext, flags: readonly string[] = []) {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-redis-"));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { redisDatabaseNumber, openCronosRespClient, openRedis } from "./redis-links.ts";
 
 test("redisDatabaseNumber() prefers the flag to the URL", () => {

@@ -8,7 +8,7 @@ import {
 import { urlWithoutCredentials, parseServerUrl } from "../http-target.ts";
 import { RespLink } from "./resp-link.ts";
 import type { RespEndpoint } from "./resp-link.ts";
-import { serverLogin, serverUrl } from "./server-link.ts";
+import { serverLogin, serverUrl } from "./transfer-http-client.ts";
 import type { TransferFlags } from "./transfer-options.ts";
 
 export interface RedisTransferFlags extends TransferFlags {

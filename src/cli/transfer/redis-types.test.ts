@@ -8,7 +8,7 @@ import type { TestContext } from "node:test";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
 import { readAllTypes, writeAllTypes } from "../../../test/support/redis-types.ts";
 import { interruptAndResume, runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportRedis } from "./export-redis.ts";
 import { importRedis } from "./import-redis.ts";
 import { openRedis } from "./redis-links.ts";

@@ -9,7 +9,7 @@ import {
   KEEP_ALIVE_MS,
   ConnectionError,
   describeConnectionError,
-} from "../no-connection.ts";
+} from "../connection-error.ts";
 import { ReplyReader, RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
 import { rateLimitWaitMs } from "./rate-wait.ts";

@@ -6,12 +6,12 @@ import { test } from "node:test";
 import { withEngine } from "../../../bench/support/metrics-engines.ts";
 import { requireServer } from "../../../test/support/real-server.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { importInflux } from "./import-influx.ts";
 import { runExport } from "./run-export.ts";
 import type { ExportFlags } from "./run-export.ts";
 import { runInfluxQuery } from "./series-schema.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 
 const definitions = `CREATE DATABASE d;
   CREATE RETENTION POLICY weeks ON d DURATION 520w REPLICATION 1 SHARD DURATION 2w;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ndjsonSource } from "./ndjson-source.ts";
 import { inferPointLayout } from "./series-plan.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 test("inferPointLayout() chooses the types from all rows", async () => {

@@ -8,14 +8,14 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { toEpochSeconds } from "../../models/series/catalog/series-time.ts";
 import { CountingCheckpoint } from "./checkpoint.ts";
 import { ignoreConversion } from "./conversions.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import type { ColumnType } from "./csv-columns.ts";
 import { pointOf, widenedType } from "./point-format.ts";
 import type { FieldType, Point, PointLayout } from "./point-format.ts";
 import { PointOverwriteDetector } from "./point-overwrites.ts";
 import { isIntegerValue, detectTimeColumns } from "./row-times.ts";
 import type { MeasurementRef } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { RowSource, SourceRow } from "./source-rows.ts";
 import {
   addStoredPoints,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { runInfluxQuery, fieldTypes, quotedName, tagKeys } from "./series-schema.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 
 test("fieldTypes() and tagKeys() describe a measurement, and are empty if it does not exist", async () => {
   const { server, post } = await influxServer();

@@ -1,6 +1,6 @@
 /** Reads databases, tag keys and field types from an InfluxQL server, and builds DDL statements. */
 import { CronosError } from "../../base/errors.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 
 export interface MeasurementRef {
   readonly database: string;

@@ -7,7 +7,7 @@ import { toEpochSeconds } from "../../models/series/catalog/series-time.ts";
 import { CountingCheckpoint } from "./checkpoint.ts";
 import type { CountConversion } from "./conversions.ts";
 import { escapedMeasurement } from "./line-protocol.ts";
-import { PipelinedSender } from "./one-ahead.ts";
+import { PipelinedSender } from "./pipelined-sender.ts";
 import { pointOf } from "./point-format.ts";
 import type { FieldType, PointLayout } from "./point-format.ts";
 import { PointSink } from "./point-sink.ts";
@@ -15,7 +15,7 @@ import { ROWS_CHECKPOINT_KEY } from "./series-plan.ts";
 import type { SeriesImport } from "./series-plan.ts";
 import { runInfluxQuery, listDatabases, fieldTypes, quotedName, tagKeys } from "./series-schema.ts";
 import type { MeasurementRef } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { SourceRow } from "./source-rows.ts";
 import type { MeasurementRules } from "./write-rules.ts";
 

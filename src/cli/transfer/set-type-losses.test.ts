@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { exportPoints } from "./export-series.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 
 /** Each case lists the values before SET TYPE, the new type, a later value, and the summary. */
 const cases = [

@@ -5,11 +5,11 @@
  * exported value.
  */
 import { cellForMessage } from "./conversions.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { parseQueryChunk } from "./query-chunk.ts";
 import { chosenDatabases, quotedName, queryRows } from "./series-schema.ts";
 import type { FieldKind, MeasurementRef } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { readWrittenFieldTypes } from "./written-types.ts";
 import type { TypeSpan } from "./written-types.ts";

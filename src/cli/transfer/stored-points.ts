@@ -1,11 +1,11 @@
 /** Reads the points that an import may replace, so that point-overwrites.ts can compare them. */
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { STORED_POINT_LINE } from "./point-overwrites.ts";
 import type { ComparedPoint, PointOverwriteDetector } from "./point-overwrites.ts";
 import { parseQueryChunk } from "./query-chunk.ts";
 import { runInfluxQuery, quotedName } from "./series-schema.ts";
 import type { MeasurementRef } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /**

@@ -4,7 +4,7 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import { runInfluxQuery } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /**

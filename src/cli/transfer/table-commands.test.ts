@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
-import { TransferHttpClient } from "./server-link.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
 import { importTableCommand } from "./table-commands.ts";
 
 test("importTableCommand() names the quota of the default namespace in a dry run", async (t) => {

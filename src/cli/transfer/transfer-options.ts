@@ -1,6 +1,6 @@
 /** The flags that imports and exports share. */
 import { Command, InvalidArgumentError, Option } from "commander";
-import type { ServerConnectionOptions } from "./server-link.ts";
+import type { ServerConnectionOptions } from "./transfer-http-client.ts";
 
 export const serverHelp = `
 The default server is CRONOS_URL or http://127.0.0.1:8080. The URL may include credentials:

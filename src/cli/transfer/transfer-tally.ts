@@ -4,7 +4,7 @@
  */
 import { noCheckpoint } from "./checkpoint.ts";
 import type { Checkpoint } from "./checkpoint.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 
 const SHOWN_MAX = 10;
 const PROGRESS_MS = 250;

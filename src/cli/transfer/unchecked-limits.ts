@@ -2,8 +2,8 @@
  * Adds a note to a dry run's summary that lists the server limits that the dry run does not check.
  */
 import { isCronosError } from "../../base/errors.ts";
-import { TransferHttpClient } from "./server-link.ts";
-import type { ServerConnectionOptions } from "./server-link.ts";
+import { TransferHttpClient } from "./transfer-http-client.ts";
+import type { ServerConnectionOptions } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /** The target of an import. Without a name, it may be any namespace or database. */

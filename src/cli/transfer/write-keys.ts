@@ -2,9 +2,9 @@
 import { CronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
 import { STRING_BYTES_MAX } from "../../models/keys/key-error.ts";
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 import { KeyCommandBuilder } from "./key-commands.ts";
-import { PipelinedSender } from "./one-ahead.ts";
+import { PipelinedSender } from "./pipelined-sender.ts";
 import { bytesOfKey, splitKeyIntoPieces, keyForMessage } from "./redis-keys.ts";
 import type { DatabaseStart, UnsupportedKey, RedisKey } from "./redis-keys.ts";
 import type { RedisNodes } from "./redis-nodes.ts";

@@ -12,7 +12,7 @@ import type { PlannedRetentionPolicy } from "./planned-database.ts";
 import type { PointTarget } from "./point-sink.ts";
 import { listDatabases, quotedName, queryRows } from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { readWrittenFieldTypes } from "./written-types.ts";
 import type { WrittenTypes } from "./written-types.ts";

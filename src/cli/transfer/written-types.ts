@@ -2,7 +2,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import { runInfluxQuery, quotedName } from "./series-schema.ts";
 import type { FieldKind, MeasurementRef } from "./series-schema.ts";
-import type { TransferHttpClient } from "./server-link.ts";
+import type { TransferHttpClient } from "./transfer-http-client.ts";
 
 /** A field's type in a half-open range of Unix seconds. */
 export interface TypeSpan {

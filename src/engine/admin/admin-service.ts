@@ -1,6 +1,6 @@
 /** Implements AdminApi on top of the log, the shard and the disk of an open database. */
 import type { Log } from "../../log/log.ts";
-import { FollowerShard } from "../../shard/following-shard.ts";
+import { FollowerShard } from "../../shard/follower-shard.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { AdminApi, CompactResult, LogStatus } from "./admin-api.ts";
 import { databaseId } from "../common/database-id.ts";

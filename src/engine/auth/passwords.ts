@@ -11,7 +11,7 @@
  */
 import { hash } from "node:crypto";
 import type { Random } from "../../ports/random.ts";
-import { FairTaskQueue } from "./fair-turns.ts";
+import { FairTaskQueue } from "./fair-task-queue.ts";
 import { isStoredPassword, newSalt, saltOf, deriveStoredPassword } from "./stored-password.ts";
 
 const WRONG_MAX = 10_000;

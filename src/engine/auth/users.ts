@@ -21,7 +21,7 @@ import type { AccessLogEntry } from "./access-log.ts";
 import type { Denial } from "./access-request.ts";
 import type { AccessState } from "./access.ts";
 import { Access, unrestrictedUserState, newUserState, withoutSelectors } from "./access.ts";
-import { AuditLog } from "./change-log.ts";
+import { AuditLog } from "./audit-log.ts";
 import { passwordsDiffer, Logins } from "./logins.ts";
 import { PasswordVerifier } from "./passwords.ts";
 import type { SuppliedPassword, AclCommandCatalog } from "./rules.ts";

@@ -9,7 +9,7 @@
 import { resolve } from "node:path";
 import { CronosError } from "../../base/errors.ts";
 import { readShutdownPosition } from "../../cluster/stopped-node.ts";
-import { PinnedSegments } from "../../log/segments/held-segments.ts";
+import { PinnedSegments } from "../../log/segments/pinned-segments.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { readLogEnd } from "../../log/segments/log-end.ts";
 import type { BackupBlock } from "./backup-blocks.ts";

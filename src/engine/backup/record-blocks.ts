@@ -1,7 +1,7 @@
 /** Converts the records of a local log to backup blocks. */
-import { PinnedLogReader } from "../../log/segments/held-records.ts";
-import type { PinnedLogRange } from "../../log/segments/held-records.ts";
-import type { PinnedSegments } from "../../log/segments/held-segments.ts";
+import { PinnedLogReader } from "../../log/segments/pinned-log-reader.ts";
+import type { PinnedLogRange } from "../../log/segments/pinned-log-reader.ts";
+import type { PinnedSegments } from "../../log/segments/pinned-segments.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";

@@ -6,8 +6,8 @@
  * earlier timestamp (cluster/link.ts).
  */
 import { CronosError } from "../../base/errors.ts";
-import { missingFileError } from "../../base/incomplete.ts";
-import { PinnedSegments } from "../../log/segments/held-segments.ts";
+import { missingFileError } from "../../base/missing-file-error.ts";
+import { PinnedSegments } from "../../log/segments/pinned-segments.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { readLogEnd } from "../../log/segments/log-end.ts";
 import { listNonMetaShards, shardDirectory } from "../layout/directories.ts";

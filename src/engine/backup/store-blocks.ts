@@ -5,7 +5,7 @@
  * manifest is read and its runs are copied instead.
  */
 import { systemErrorCode } from "../../base/any-realm.ts";
-import { missingFileError } from "../../base/incomplete.ts";
+import { missingFileError } from "../../base/missing-file-error.ts";
 import type { StorePiece, StorePieces } from "../../cluster/log-holds.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";

@@ -16,7 +16,7 @@ import type { Steps } from "../../mql/steps.ts";
 import { bucketRulesOf } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { cappedLimits } from "../../models/documents/capped.ts";
-import { readBucketTotals } from "../../models/documents/figures.ts";
+import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import { executeReadPlan } from "../../models/documents/plan/scan.ts";
 import type { ReadView } from "../../store/base-tree.ts";

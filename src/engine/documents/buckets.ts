@@ -32,10 +32,10 @@ import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { DocumentRouter } from "./document-calls.ts";
 import { DocumentLocks } from "./document-locks.ts";
-import type { DocumentUsage } from "./document-use.ts";
+import type { DocumentUsage } from "./document-usage.ts";
 import type { ShardKeyChange } from "./documents-api.ts";
 import { rowOfChange, UncommittedChanges } from "./uncommitted-changes.ts";
-import type { VectorIndexCache } from "./vector-images.ts";
+import type { VectorIndexCache } from "./vector-index-cache.ts";
 import { notSupportedOnViewError, viewDefinitionOf } from "./view-definition.ts";
 
 export interface BucketsParts {

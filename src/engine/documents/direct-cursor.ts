@@ -13,7 +13,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { DocumentUsage, IdleCursor } from "./document-use.ts";
+import type { DocumentUsage, IdleCursor } from "./document-usage.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 
 /** The number of rows to read before yielding to the event loop: about a millisecond of work. */

@@ -1,8 +1,8 @@
 /** The general cursor, which collects the documents of a `StepReader` into batches. */
 import { toCronosError } from "../../base/errors.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
-import type { DocumentUsage, IdleCursor } from "./document-use.ts";
-import { andThen } from "./soon.ts";
+import type { DocumentUsage, IdleCursor } from "./document-usage.ts";
+import { andThen } from "./maybe-promise.ts";
 import type { StepReader } from "./step-reader.ts";
 
 export interface StepCursorOptions {

@@ -17,7 +17,7 @@ import { documentRowPrefix, indexEntryPrefix } from "../../models/documents/rows
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { RowsLockedError } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";

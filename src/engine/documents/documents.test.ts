@@ -6,7 +6,7 @@ import {
   hasMongoCode,
   numberedDocuments,
 } from "../../../test/support/documents-database.ts";
-import { expectSync } from "./soon.ts";
+import { expectSync } from "./maybe-promise.ts";
 
 test("stats() and listNamespaces() describe the stored data", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();

@@ -22,7 +22,7 @@ import type { VectorMatch } from "../../models/documents/vector/search-vectors.t
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { FinishHandlers } from "../../shard/spread.ts";
+import type { FinishHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineStats } from "../common/metrics.ts";
 import { readShardIdentity } from "../layout/rows.ts";
@@ -33,7 +33,7 @@ import { BucketDefinitions } from "./bucket-definitions.ts";
 import { Buckets } from "./buckets.ts";
 import { BucketFeed, ChangeSignal, watchedScopeOf } from "./change-feeds.ts";
 import type { AtomicWork, BatchWork, DocumentCalls, DocumentRouter } from "./document-calls.ts";
-import type { DocumentUsageParts } from "./document-use.ts";
+import type { DocumentUsageParts } from "./document-usage.ts";
 import type {
   AggregateRequest,
   BucketOptions,
@@ -58,16 +58,16 @@ import type {
   VectorRequest,
   WatchRequest,
 } from "./documents-api.ts";
-import { DocumentUsage } from "./document-use.ts";
-import { DocumentMaintenance } from "./documents-keeper.ts";
+import { DocumentUsage } from "./document-usage.ts";
+import { DocumentMaintenance } from "./document-maintenance.ts";
 import { IndexBuilder } from "./index-builder.ts";
 import type { CreateIndexesRequest, CreatedIndexes } from "./index-definitions.ts";
 import { IndexRebuilds } from "./index-rebuilds.ts";
-import { localDocumentCalls } from "./own-calls.ts";
-import { VectorIndexCache } from "./vector-images.ts";
+import { localDocumentCalls } from "./local-calls.ts";
+import { VectorIndexCache } from "./vector-index-cache.ts";
 import { startIndexBuilds, createIndexes, dropIndexes, listIndexes } from "./index-definitions.ts";
-import { andThen, expectSync } from "./soon.ts";
-import { YieldingCursor } from "./turn-cursor.ts";
+import { andThen, expectSync } from "./maybe-promise.ts";
+import { YieldingCursor } from "./yielding-cursor.ts";
 import {
   findAsAggregation,
   readCountResult,

@@ -20,7 +20,7 @@ import type { DocumentReadParts } from "./read-documents.ts";
 import { queryContext, DocumentSelection } from "./selection.ts";
 import type { SelectionContext } from "./selection.ts";
 import { StepReader } from "./step-reader.ts";
-import type { VectorIndexCache } from "./vector-images.ts";
+import type { VectorIndexCache } from "./vector-index-cache.ts";
 
 export type VectorParts = DocumentReadParts & { readonly images?: VectorIndexCache | undefined };
 

@@ -34,14 +34,14 @@ import {
   rowRangeOfPrefix,
 } from "../../models/documents/rows.ts";
 import { searchIndexNameOf } from "../../models/documents/vector/vector-index.ts";
-import { RowsLockedError } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import { isDocumentError } from "./insert-documents.ts";
 import type { DocumentWriteParts } from "./insert-documents.ts";
 import { SLICE_MS } from "./step-reader.ts";
-import { WriteThrottle } from "./write-pace.ts";
+import { WriteThrottle } from "./write-throttle.ts";
 
 /** The retry delay after a transient failure, such as a full disk. */
 const RETRY_MS = 1_000;

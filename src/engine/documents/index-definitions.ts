@@ -26,7 +26,7 @@ import {
   INDEXES_MAX,
   isIdKeyPattern,
 } from "../../models/documents/define-index.ts";
-import { readBucketTotals } from "../../models/documents/figures.ts";
+import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { lastIdReadByBatch } from "../../models/documents/index-fill.ts";
 import { indexBuildPosition } from "../../models/documents/rebuilt-index.ts";
 import {

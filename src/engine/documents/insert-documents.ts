@@ -28,9 +28,9 @@ import type {
   MaybePromise,
 } from "./documents-api.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
-import { andThen } from "./soon.ts";
+import { andThen } from "./maybe-promise.ts";
 import { SLICE_MS } from "./step-reader.ts";
-import { WriteThrottle } from "./write-pace.ts";
+import { WriteThrottle } from "./write-throttle.ts";
 import type { WriteReceipts } from "./write-receipts.ts";
 
 /** The limits on the number and size of the documents that one operation inserts. */

@@ -27,9 +27,9 @@ import { DocumentLockedError } from "./document-locks.ts";
 import type { ShardKeyChange, MaybePromise } from "./documents-api.ts";
 import type { DocumentWriteParts } from "./insert-documents.ts";
 import { SLICE_MS, StepReader } from "./step-reader.ts";
-import { precomputeUpdate, OPERATION_WORK_MAX, PausableEvaluator } from "./verdicts.ts";
-import type { MatchedDocument, ModificationRules } from "./verdicts.ts";
-import { WriteThrottle } from "./write-pace.ts";
+import { precomputeUpdate, OPERATION_WORK_MAX, PausableEvaluator } from "./pausable-evaluator.ts";
+import type { MatchedDocument, ModificationRules } from "./pausable-evaluator.ts";
+import { WriteThrottle } from "./write-throttle.ts";
 
 /** The limits on the number and size of the documents that one part changes. */
 const PART_DOCUMENTS = 500;

@@ -23,9 +23,9 @@ import type { CallContext } from "../sessions/call-context.ts";
 import type { Buckets } from "./buckets.ts";
 import { DirectCursor } from "./direct-cursor.ts";
 import { StepCursor } from "./document-cursor.ts";
-import type { DocumentUsage } from "./document-use.ts";
+import type { DocumentUsage } from "./document-usage.ts";
 import type { DocumentCursor, FindRequest, MaybePromise } from "./documents-api.ts";
-import { tryEqualityLookup, InMemoryCursor } from "./few-documents.ts";
+import { tryEqualityLookup, InMemoryCursor } from "./equality-lookup.ts";
 import { queryContext, DocumentSelection } from "./selection.ts";
 import type { QueryParts } from "./selection.ts";
 import { StepReader } from "./step-reader.ts";
@@ -120,7 +120,7 @@ function findWithFilter(
 }
 
 /**
- * Tries the fast path of few-documents.ts. Transactions cannot use it, because their cursors must
+ * Tries the fast path of equality-lookup.ts. Transactions cannot use it, because their cursors must
  * show later writes and record the query for conflict checks.
  */
 function findFew(

@@ -10,7 +10,7 @@ import { checkDocumentRows } from "../../../test/support/document-rows.ts";
 import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
 import type { DocumentsDatabase } from "../../../test/support/documents-database.ts";
 import { drainCursor, bson, documentOf, toPlain } from "../../../test/support/documents-fixture.ts";
-import { RandomGeometry } from "../../../test/support/random-places.ts";
+import { RandomGeometry } from "../../../test/support/random-geometry.ts";
 import { seeds } from "../../../test/support/torture.ts";
 
 type Fields = Record<string, unknown>;

@@ -23,7 +23,7 @@ import type { Steps } from "../../mql/steps.ts";
 import { bucketRulesOf } from "../../models/documents/bucket-rules.ts";
 import type { IndexRules } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { readBucketTotals } from "../../models/documents/figures.ts";
+import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { cappedScan } from "../../models/documents/plan/capped-scan.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import type { Plan, PlanRequest } from "../../models/documents/plan/choose-plan.ts";
@@ -43,7 +43,7 @@ import { viewForCount } from "../../models/documents/query-views.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { DocumentUsage } from "./document-use.ts";
+import type { DocumentUsage } from "./document-usage.ts";
 import type { BucketRequest, FindRequest } from "./documents-api.ts";
 import type { SlowExpressionCache } from "./slow-values.ts";
 

@@ -17,7 +17,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
-import { SwitchableView } from "./moving-view.ts";
+import { SwitchableView } from "./switchable-view.ts";
 
 /** The length of a time slice, after which work yields to the event loop. */
 export const SLICE_MS = 4;

@@ -18,7 +18,7 @@ import type {
   FindRequest,
   MaybePromise,
 } from "./documents-api.ts";
-import { andThen } from "./soon.ts";
+import { andThen } from "./maybe-promise.ts";
 import { viewDefinitionOf } from "./view-definition.ts";
 import type { ViewDefinition } from "./view-definition.ts";
 

@@ -34,7 +34,7 @@ import { DocumentSelection } from "./selection.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
 import type { StepReader } from "./step-reader.ts";
 import type { UpdateParts } from "./update-documents.ts";
-import { OPERATION_WORK_MAX, PausableEvaluator } from "./verdicts.ts";
+import { OPERATION_WORK_MAX, PausableEvaluator } from "./pausable-evaluator.ts";
 
 /** The limits on the number and size of the documents that one operation writes. */
 const PART_DOCUMENTS = 200;

@@ -7,7 +7,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EventWorker, SubscribeOptions, WorkHandler, WorkOptions } from "./events-api.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
-import { HandlerStartQueue } from "./handler-turns.ts";
+import { HandlerStartQueue } from "./handler-start-queue.ts";
 import { subscribeRequest } from "./subscribe-request.ts";
 import { LocalSubscription } from "./subscription.ts";
 import { Worker } from "./worker.ts";

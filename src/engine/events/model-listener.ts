@@ -3,7 +3,7 @@ import { toCronosError } from "../../base/errors.ts";
 import type { EventsListener } from "../../models/events/topics/listener.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { ThrottledWarnings } from "../common/rare-warnings.ts";
+import { ThrottledWarnings } from "../common/throttled-warnings.ts";
 import type { FireLag } from "./fire-lag.ts";
 
 interface ListenerParts {

@@ -17,7 +17,7 @@ import type { EventSource, TakenEvent } from "./event-source.ts";
 import { iterateEvents } from "./event-source.ts";
 import type { EventDelivery, NackOptions } from "./events-api.ts";
 import { checkDelay } from "./check-delay.ts";
-import type { HandlerStartQueue } from "./handler-turns.ts";
+import type { HandlerStartQueue } from "./handler-start-queue.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 import type { AckOptions } from "./results-api.ts";
 import { outcomeError } from "../../models/events/deliveries/settler.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { keyTypes } from "../../models/keys/header.ts";
 import { popElements, pushElements } from "../../models/keys/lists/lists.ts";
-import { exclusiveFootprint } from "../../shard/turns.ts";
+import { exclusiveFootprint } from "../../shard/retry-priorities.ts";
 import { KeyWaiters } from "./key-waiters.ts";
 
 async function start() {

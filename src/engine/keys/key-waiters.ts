@@ -16,7 +16,7 @@ import { isNamespaceRow } from "../../models/namespaces/rows.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { closedError } from "../../shard/shard-errors.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { RowsLockedError } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 
 export interface AwaitedKeys {

@@ -4,7 +4,7 @@
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
 import { databaseId, databasePath } from "../../models/namespaces/databases.ts";
-import type { SharedKeyState } from "./keys-shared.ts";
+import type { SharedKeyState } from "./shared-key-state.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
 export class SessionKeyContext implements KeyContext {

@@ -4,7 +4,7 @@ import { invalidArgument } from "../../base/invalid-argument.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { checkDelay } from "../events/check-delay.ts";
-import { forwardMissingMembers } from "../common/show-others.ts";
+import { forwardMissingMembers } from "../common/forward-members.ts";
 import type { AdvanceOptions, Database, DatabaseClock, MovableClock } from "./database-api.ts";
 
 /** How long advance() waits by default for a running handler, in real time. */

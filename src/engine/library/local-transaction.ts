@@ -16,7 +16,7 @@ import type { CoreTransaction, RemoteTransactionEvents } from "./async-transacti
 import type { AsyncTransact, TransactionTracker, TransactionData } from "./async-transaction.ts";
 import { asyncTransact, checkedTransaction, transactionEndedError } from "./async-transaction.ts";
 import { AwaitedCalls } from "./awaited-calls.ts";
-import type { LibrarySession } from "./conversation.ts";
+import type { LibrarySession } from "./library-session.ts";
 import type { TransactionAttempt, TransactionConnection } from "./run-transaction.ts";
 import type { ItemLimit } from "../operations/item-limit.ts";
 

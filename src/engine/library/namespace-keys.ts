@@ -15,7 +15,7 @@ import type { KeyWaits, WaitingTarget } from "../keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../keys/keys-api.ts";
 import { keysScope, scanPage, scanStart } from "../keys/keys-scope.ts";
 import type { ScanPage } from "../keys/keys-scope.ts";
-import type { SharedKeyState } from "../keys/keys-shared.ts";
+import type { SharedKeyState } from "../keys/shared-key-state.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import { keyOperations } from "../operations/key-operations.ts";
 import { implementOperations, methodInvoker } from "../operations/operation.ts";

@@ -10,7 +10,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CoreScope } from "./database-api.ts";
-import { RevocableTransaction } from "../keys/lent-transaction.ts";
+import { RevocableTransaction } from "../keys/revocable-transaction.ts";
 
 export interface SyncTransactionRunnerOptions {
   readonly shard: Shard;

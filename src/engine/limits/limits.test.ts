@@ -5,7 +5,7 @@ import { openLimitsTestEngine } from "../../../test/support/limited-engine.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { userPrincipal } from "../series/access/series-principal.ts";
 import type { SubjectName } from "./limit-names.ts";
-import { visibleLimits } from "../operations/limits-for.ts";
+import { visibleLimits } from "../operations/visible-limits.ts";
 import type { LimitedRequest } from "./limits.ts";
 import { ConnectionSlot } from "./connection-slot.ts";
 

@@ -11,7 +11,7 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { readBucketTotals } from "../../models/documents/figures.ts";
+import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import {
   bucketDefinitionRange,
   documentRowPrefix,

@@ -14,13 +14,13 @@ import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
-import type { ThrottledWarnings } from "../common/rare-warnings.ts";
+import type { ThrottledWarnings } from "../common/throttled-warnings.ts";
 import type { Point } from "../series/results/point-lines.ts";
 import { serverDatabase } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
 import { TimeBudget } from "./budget.ts";
 import type { MonitorParts } from "./budget.ts";
-import { groupStatus } from "./standings.ts";
+import { groupStatus } from "./topic-status.ts";
 import { sharedGroups } from "./viewer.ts";
 
 const KEPT = "7d";

@@ -4,7 +4,7 @@
 import type { EventState } from "../../models/events/changes/event-state.ts";
 import { findEventsById } from "../../models/events/dedup/find-event.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
-import { inspectStoredEvent } from "../../models/events/monitor/event-life.ts";
+import { inspectStoredEvent } from "../../models/events/monitor/event-inspection.ts";
 import { cursorSortKey, scanEventSlice } from "../../models/events/monitor/event-scan.ts";
 import type {
   EventScan,

@@ -4,8 +4,8 @@
  */
 import { findEventsById } from "../../models/events/dedup/find-event.ts";
 import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
-import { inspectStoredEvent } from "../../models/events/monitor/event-life.ts";
-import type { EventInspection } from "../../models/events/monitor/event-life.ts";
+import { inspectStoredEvent } from "../../models/events/monitor/event-inspection.ts";
+import type { EventInspection } from "../../models/events/monitor/event-inspection.ts";
 import { deadLetterTally } from "../../models/events/monitor/tallies.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import type { TimedHistoryNote } from "../../models/events/topics/note.ts";
@@ -36,8 +36,8 @@ import type {
 } from "./search-dead-letters.ts";
 import { searchEvents, searchLocalPartitions } from "./search-events.ts";
 import type { FoundEvent, ShardSearchPage, SearchPage, SearchQuery } from "./search-events.ts";
-import { groupStatus, topicStatus } from "./standings.ts";
-import type { GroupStatus, TopicStatus } from "./standings.ts";
+import { groupStatus, topicStatus } from "./topic-status.ts";
+import type { GroupStatus, TopicStatus } from "./topic-status.ts";
 import { TimelineReader } from "./timelines.ts";
 import type { Timelines } from "./timelines.ts";
 import { sharedGroups } from "./viewer.ts";

@@ -10,9 +10,9 @@ import type { AccessRequest } from "../auth/access-request.ts";
 import type { Access } from "../auth/access.ts";
 import { eventOperations } from "../operations/event-operations.ts";
 import { requireAccess } from "../auth/request-auth.ts";
-import { firstDenial, authorizeOperation } from "../operations/gate.ts";
+import { firstDenial, authorizeOperation } from "../operations/authorize.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import { maySeePayloads } from "../operations/payload-rights.ts";
+import { maySeePayloads } from "../operations/payload-permissions.ts";
 import type { Account } from "../auth/users.ts";
 import type { EventsApi } from "../events/events-api.ts";
 

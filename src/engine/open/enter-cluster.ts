@@ -18,7 +18,7 @@ import type { ShutdownPosition } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
-import { missingFileError } from "../../base/incomplete.ts";
+import { missingFileError } from "../../base/missing-file-error.ts";
 import { isTransientReadError } from "../../log/jetstream/fetch-message.ts";
 import type { ShardStream } from "../../log/jetstream/shard-stream.ts";
 import { removeLog } from "../../log/segments/begin-log.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedNode } from "../../../test/support/simulated-node.ts";
 import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/simulated-stream.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
-import { copyProgressFile } from "../../cluster/copy-place-file.ts";
+import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { initialCopyProgress } from "../../cluster/copy-rows.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
 import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";

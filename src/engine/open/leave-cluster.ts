@@ -10,13 +10,13 @@
  * Nodes with several shards are handled by offline/detach-shards.ts.
  */
 import type { NodeConnection } from "../../cluster/connect-node.ts";
-import { copyProgressFile } from "../../cluster/copy-place-file.ts";
+import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { NodeHistory, historyFile } from "../../cluster/history.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
 import type { NodeState, ShutdownPosition } from "../../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
-import { hasDiverged } from "../../log/jetstream/own-history.ts";
+import { hasDiverged } from "../../log/jetstream/local-history.ts";
 import { positionInStream } from "../../log/jetstream/position-in-stream.ts";
 import { StreamFollower } from "../../log/jetstream/stream-follower.ts";
 import { beginLog } from "../../log/segments/begin-log.ts";

@@ -3,13 +3,13 @@
  *
  *   <path>/LOCK      the owning process (ports/lock-holder.ts); LOCK.* show that it is alive
  *   <path>/records/  the log's segment files (log/segments)
- *   <path>/in-work   the events that in-process handlers hold (events/deliveries/in-work.ts)
+ *   <path>/in-work   the events that in-process handlers hold (events/deliveries/work-mark-file.ts)
  *   <path>/spill-*   temporary files of queries (common/spill-files.ts)
  *   <path>/shards/N/ the same layout for each additional shard
  *   <path>/store/    the base tree (store/lmdb); runs/ has the time-series rows (store/runs)
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
-import { missingFileError } from "../../base/incomplete.ts";
+import { missingFileError } from "../../base/missing-file-error.ts";
 import { MemoryLog } from "../../log/memory/memory-log.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
@@ -27,7 +27,7 @@ import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { SpillFiles } from "../common/spill-files.ts";
 import { DamageReports } from "./damage-reports.ts";
-import { removeWorldAccess } from "./close-to-others.ts";
+import { removeWorldAccess } from "./remove-world-access.ts";
 import { explainDirectoryErrors, diskSpaceOf } from "../common/data-directory.ts";
 import type { ListenOptions } from "./listen-options.ts";
 import { openFileTree } from "./open-file-tree.ts";
@@ -197,7 +197,7 @@ export async function openDirectory(
 async function checkSingleShard(view: ReadView, disk: Disk, path: string): Promise<void> {
   const count = readShardIdentity(view) === undefined ? storedShardCount(view) : 1;
   if (count > 1) {
-    const { checkShardsExist: checkShardsThere } = await import("./own-directories.ts");
+    const { checkShardsExist: checkShardsThere } = await import("./shard-directories.ts");
     await checkShardsThere(disk, path, count);
   }
   checkUnsharded(view, path);

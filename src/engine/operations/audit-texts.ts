@@ -1,5 +1,5 @@
 /** Helpers that format audit log entries. */
-import type { Actor, AuditEntry } from "../auth/change-log.ts";
+import type { Actor, AuditEntry } from "../auth/audit-log.ts";
 import type { EventSelector } from "../events/events-api.ts";
 
 export interface AuditedEventChange {

@@ -7,7 +7,7 @@ import { isBytes } from "../../base/any-realm.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
 import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import type { Actor, AuditEntry } from "../auth/change-log.ts";
+import type { Actor, AuditEntry } from "../auth/audit-log.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { CallSignature } from "./check-calls.ts";
 import { fieldOf, namespaceAccessRequest } from "./operation.ts";

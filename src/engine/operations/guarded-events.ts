@@ -10,10 +10,10 @@ import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts"
 import { toBinaryString } from "../auth/binary.ts";
 import { eventOperation, eventOperations } from "./event-operations.ts";
 import { refuseAccess } from "../auth/request-auth.ts";
-import { authorizeOperation } from "./gate.ts";
-import type { OperationCaller } from "./gate.ts";
+import { authorizeOperation } from "./authorize.ts";
+import type { OperationCaller } from "./authorize.ts";
 import type { OperationArguments, Operation } from "./operation.ts";
-import { redactResponse, maySeePayloads } from "./payload-rights.ts";
+import { redactResponse, maySeePayloads } from "./payload-permissions.ts";
 import type { Account } from "../auth/users.ts";
 
 /** The ACL command that governs access to a namespace's statistics. */

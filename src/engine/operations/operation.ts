@@ -5,7 +5,7 @@
  */
 import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import type { Actor, AuditEntry } from "../auth/change-log.ts";
+import type { Actor, AuditEntry } from "../auth/audit-log.ts";
 import type { ListDescendantNamespaces } from "../auth/namespace-access.ts";
 import type { DeliveryTopic } from "../events/encoded-events.ts";
 import type { CallSignature } from "./check-calls.ts";

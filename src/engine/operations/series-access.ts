@@ -11,19 +11,19 @@
  * Denied requests are recorded in Users.denials.
  */
 import { CronosError } from "../../base/errors.ts";
-import { isWriteStatement } from "../../influxql/changes-something.ts";
+import { isWriteStatement } from "../../influxql/is-write-statement.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
 import { measurementsOfLines } from "../../models/series/lines/line-measurements.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { QueryCaller } from "../series/results/query-asker.ts";
+import type { QueryCaller } from "../series/results/query-caller.ts";
 import type { SeriesCredentials } from "../series/access/series-credentials.ts";
 import type { SeriesApiKeys } from "../series/access/series-keys.ts";
 import type { SeriesPrincipal } from "../series/access/series-principal.ts";
 import { keyPrincipal, userPrincipal } from "../series/access/series-principal.ts";
 import { measurementsRead, requiredPrivileges } from "../series/access/series-privileges.ts";
-import { mayConsume } from "./work-rights.ts";
+import { mayConsume } from "./series-work-permissions.ts";
 import type { Account, Users } from "../auth/users.ts";
 
 /** An authenticated caller, or "nobody" if no user has been created yet. */

@@ -4,7 +4,7 @@
  */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { Statement } from "../../influxql/ast.ts";
-import { isWriteStatement } from "../../influxql/changes-something.ts";
+import { isWriteStatement } from "../../influxql/is-write-statement.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import type {
   SeriesApi,

@@ -4,7 +4,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { FileWriter } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import type { DiskSpace } from "../../shard/disk-reserve.ts";
-import type { FollowerRows } from "../../shard/following-shard.ts";
+import type { FollowerRows } from "../../shard/follower-shard.ts";
 import type { LeaderParts } from "../../shard/shard-options.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { EngineMetrics } from "../common/metrics.ts";

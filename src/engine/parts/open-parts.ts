@@ -4,12 +4,12 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { EventsModel } from "../../models/events/events-model.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ShardOptions } from "../../shard/shard-options.ts";
-import { allSettledOrThrow } from "../common/all-ended.ts";
+import { allSettledOrThrow } from "../common/all-settled-or-throw.ts";
 import { readShardIdentity } from "../layout/rows.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import type { FireLag } from "../events/fire-lag.ts";
 import { eventsModelListener } from "../events/model-listener.ts";
-import { ThrottledWarnings } from "../common/rare-warnings.ts";
+import { ThrottledWarnings } from "../common/throttled-warnings.ts";
 import { topicDefaults } from "../common/settings.ts";
 
 /**

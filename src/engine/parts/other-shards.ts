@@ -5,7 +5,7 @@ import type { ScopedEvents } from "../events/events-service.ts";
 import type { AllKeysApi } from "../keys/all-keys-api.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
-import type { CrossShardSession } from "../library/conversation.ts";
+import type { CrossShardSession } from "../library/library-session.ts";
 import type { Session } from "../sessions/session.ts";
 import type { ShardLocator } from "./shard-locations.ts";
 

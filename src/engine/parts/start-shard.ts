@@ -1,11 +1,11 @@
 /** Starts the shard and the events model on which an engine runs, as a writer or as a follower. */
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { TimerlessClock } from "../../ports/still-clock.ts";
-import { FollowerLog, FollowerShard } from "../../shard/following-shard.ts";
+import { TimerlessClock } from "../../ports/timerless-clock.ts";
+import { FollowerLog, FollowerShard } from "../../shard/follower-shard.ts";
 import { Shard } from "../../shard/shard.ts";
 import type { EngineParts, FollowerEngineParts } from "./engine-parts.ts";
 import { FireLag } from "../events/fire-lag.ts";
-import { warnIfClockBehind } from "./tell-if-behind.ts";
+import { warnIfClockBehind } from "./warn-if-clock-behind.ts";
 import { closeEngineParts, openEvents, shardOptions } from "./open-parts.ts";
 import { StartingLease } from "./starting-lease.ts";
 

@@ -14,7 +14,7 @@ import type { Random } from "../../ports/random.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { ThrottledWarnings } from "../common/rare-warnings.ts";
+import { ThrottledWarnings } from "../common/throttled-warnings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import type { Session } from "../sessions/session.ts";
 import { LuaFunctions } from "./functions.ts";

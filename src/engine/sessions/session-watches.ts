@@ -11,8 +11,8 @@ import { keyTypeInfoOfHeader } from "../../models/keys/key-types.ts";
 import { findHeader } from "../../models/keys/keys.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { KeyRangeSet } from "../../shard/turns.ts";
-import type { TransactionFootprint, RetryPriority } from "../../shard/turns.ts";
+import { KeyRangeSet } from "../../shard/retry-priorities.ts";
+import type { TransactionFootprint, RetryPriority } from "../../shard/retry-priorities.ts";
 import type { RowsWatch, WatchedRange } from "../../shard/watched-rows.ts";
 
 /** The maximum number of keys that a session can watch at a time. */

@@ -20,11 +20,11 @@ import {
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { bindingUser, backgroundWorkDenial } from "../operations/binding-rights.ts";
+import { bindingUser, backgroundWorkDenial } from "../operations/binding-permissions.ts";
 import { requireAccess } from "../auth/request-auth.ts";
 import { consumerAccessRequests } from "../operations/guarded-events.ts";
 import type { Account, Users } from "../auth/users.ts";
-import type { ThrottledWarnings } from "../common/rare-warnings.ts";
+import type { ThrottledWarnings } from "../common/throttled-warnings.ts";
 import type { EventsApi, EventWorker } from "../events/events-api.ts";
 import { MonitorViewer } from "../monitor/viewer.ts";
 import { customHeaders } from "./custom-headers.ts";

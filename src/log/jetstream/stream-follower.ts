@@ -26,8 +26,8 @@ import {
   recordChainProblem,
 } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
-import { compareHistory, streamEndsEarlyError, recordIdentityOf } from "./own-history.ts";
-import type { LocalHistory } from "./own-history.ts";
+import { compareHistory, streamEndsEarlyError, recordIdentityOf } from "./local-history.ts";
+import type { LocalHistory } from "./local-history.ts";
 import { feedSilenceMsMax } from "./shard-stream.ts";
 import type { MessageFeed, ShardStream, StreamMessage } from "./shard-stream.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";

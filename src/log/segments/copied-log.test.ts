@@ -8,8 +8,8 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
 import { RecordStream } from "../record-stream.ts";
 import { LogCopyWriter } from "./copied-log.ts";
-import { PinnedLogReader } from "./held-records.ts";
-import { PinnedSegments } from "./held-segments.ts";
+import { PinnedLogReader } from "./pinned-log-reader.ts";
+import { PinnedSegments } from "./pinned-segments.ts";
 import { openSegmentLog } from "./segment-log.ts";
 
 const bodyBytesMax = 10_000;

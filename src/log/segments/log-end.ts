@@ -14,7 +14,7 @@
  */
 import { crc32 } from "node:zlib";
 import { systemErrorCode } from "../../base/any-realm.ts";
-import { missingFileError } from "../../base/incomplete.ts";
+import { missingFileError } from "../../base/missing-file-error.ts";
 import type { Disk, FileWriter } from "../../ports/disk.ts";
 import { withReadOnlyFile } from "../../ports/whole-file.ts";
 

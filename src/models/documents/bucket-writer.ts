@@ -22,7 +22,7 @@ import { withArrayDepth, withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { cappedLimits, CappedOrder } from "./capped.ts";
 import { duplicateKeyError } from "./duplicate-key.ts";
-import { addToBucketTotals } from "./figures.ts";
+import { addToBucketTotals } from "./bucket-totals.ts";
 import type { DocumentKeys } from "./index-keys.ts";
 import { lacksUniqueEntries, indexBuildPosition } from "./rebuilt-index.ts";
 import type { VectorChange, VectorRows } from "./vector/vector-rows.ts";

@@ -10,7 +10,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { BucketWriter, idKeyOf } from "./bucket-writer.ts";
 import { EXTRA_REMOVALS_MAX, idsInInsertionOrder } from "./capped.ts";
 import { BucketCatalog, defaultBucketSettings } from "./catalog.ts";
-import { readBucketTotals } from "./figures.ts";
+import { readBucketTotals } from "./bucket-totals.ts";
 import { cappedOrderPrefix, cappedPositionPrefix, rowRangeOfPrefix } from "./rows.ts";
 
 /** Creates a bucket whose `old` documents have no positions, as earlier versions wrote them. */

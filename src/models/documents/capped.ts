@@ -17,8 +17,8 @@ import type { Steps } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { indexDirectionOf } from "./bucket.ts";
-import { readBucketTotals } from "./figures.ts";
-import type { BucketTotals } from "./figures.ts";
+import { readBucketTotals } from "./bucket-totals.ts";
+import type { BucketTotals } from "./bucket-totals.ts";
 import {
   documentRowPrefix,
   ROW_PREFIX_BYTES,

@@ -11,7 +11,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket, mergeIndexFlags } from "./bucket.ts";
 import type { Bucket, BucketSettings } from "./bucket.ts";
-import { readBucketTotals } from "./figures.ts";
+import { readBucketTotals } from "./bucket-totals.ts";
 import { checkLayout, rowIdsOf } from "./placement-rules.ts";
 import { bucketMovedError, placementOf } from "./placement.ts";
 import { viewForDefinitions } from "./query-views.ts";

@@ -11,7 +11,7 @@ import { readDocument } from "../../bson/read.ts";
 import { Binary } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import type { FinishHandlers } from "../../shard/spread.ts";
+import type { FinishHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
@@ -44,8 +44,8 @@ import {
   encodeChangeHandover,
   commitTimeOf,
   mergeChangesByTime,
-} from "./recent-parts.ts";
-import type { ChangeHandover } from "./recent-parts.ts";
+} from "./change-handover.ts";
+import type { ChangeHandover } from "./change-handover.ts";
 import { changeKey, changeLogRange, readChangeKey, watchedScopesKey } from "./rows.ts";
 
 /**

@@ -11,8 +11,8 @@ import { bucketRulesOf } from "./bucket-rules.ts";
 import type { IndexRules } from "./bucket-rules.ts";
 import { idKeyOf } from "./bucket-writer.ts";
 import type { Bucket } from "./bucket.ts";
-import { readBucketTotals } from "./figures.ts";
-import type { BucketTotals } from "./figures.ts";
+import { readBucketTotals } from "./bucket-totals.ts";
+import type { BucketTotals } from "./bucket-totals.ts";
 import { documentRowPrefix, indexEntryPrefix, ROW_PREFIX_BYTES, rowRangeOfPrefix } from "./rows.ts";
 
 /** The number of rows that the check reads before it yields to other work. */

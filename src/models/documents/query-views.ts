@@ -13,7 +13,7 @@ import { sameBytes } from "../../shard/read-refresh.ts";
 import type { CheckedView, TrackedQuery, QueryStates } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket } from "./bucket.ts";
-import { readBucketTotals } from "./figures.ts";
+import { readBucketTotals } from "./bucket-totals.ts";
 import { isCollationIndependent } from "./plan/key-ranges.ts";
 import {
   documentRowPrefix,

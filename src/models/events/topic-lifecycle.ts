@@ -10,7 +10,7 @@ import type { EventResults } from "./results/event-results.ts";
 import type { Alarm } from "./timing/alarm.ts";
 import type { Catalog } from "./topics/catalog.ts";
 import type { Consumers } from "./deliveries/consumers.ts";
-import type { DedupMaintenance } from "./dedup/dedup-keeper.ts";
+import type { DedupMaintenance } from "./dedup/dedup-maintenance.ts";
 import type { Dispatcher } from "./deliveries/dispatcher.ts";
 import type { FiringScheduler } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";

@@ -37,7 +37,7 @@ import {
 } from "./rows.ts";
 import { checkCollection } from "./salvage/check-collection.ts";
 import type { CollectionFault, RepairSteps } from "./salvage/check-collection.ts";
-import { countRows } from "./salvage/survey.ts";
+import { countRows } from "./salvage/salvage-report.ts";
 
 export interface KeysFault {
   /** A description of the inconsistency, as a sentence without a final period. */

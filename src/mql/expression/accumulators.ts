@@ -4,7 +4,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { CompiledAccumulator } from "./accumulator.ts";
-import { compileTopOrBottom } from "./chosen-accumulators.ts";
+import { compileTopOrBottom } from "./top-bottom-accumulators.ts";
 import { compileExpression, createRootScope } from "./compile-expression.ts";
 import { elementCountParameters, compileCountPerGroup } from "./element-count.ts";
 import { parseParameters } from "./operator.ts";

@@ -5,7 +5,7 @@ import { compareInterruptibly } from "../compare-large.ts";
 import { interruptIfOverBudget, withResumeFrame } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Expression } from "./expression.ts";
-import { ExpressionBudget } from "./work.ts";
+import { ExpressionBudget } from "./expression-limits.ts";
 
 /** A value, or undefined if it is missing. */
 export type MaybeValue = BsonValue | undefined;

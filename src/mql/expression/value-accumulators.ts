@@ -14,7 +14,7 @@ import type { MqlDocument } from "../mql-document.ts";
 import { groupKey, groupKeyInSteps, isSlowToCompare } from "../pipeline/group-key.ts";
 import type { Pausable } from "../steps.ts";
 import { measureValueMemory } from "../value-memory.ts";
-import { TopNByKey, LastValues } from "./chosen-values.ts";
+import { TopNByKey, LastValues } from "./bounded-values.ts";
 import { mergeInto } from "./merge-into.ts";
 import { NumberSum } from "./number-sum.ts";
 import { isNullish } from "./scope.ts";

@@ -7,8 +7,8 @@ import type { FilterNode } from "./filter-node.ts";
 import { checkQueryGeometries } from "./geo/check-geometry.ts";
 import { checkShapeSizes } from "./geo/check-shape-sizes.ts";
 import { indexKindsFor, isNearCondition, parseNear } from "./geo/near-distance.ts";
-import { nearestLocationFinder } from "./geo/nearest-place.ts";
-import { geoError } from "./geo/place.ts";
+import { nearestLocationFinder } from "./geo/nearest-location.ts";
+import { geoError } from "./geo/coordinates.ts";
 import { checkGeoIndex, checkTextPrefix } from "./search-indexes.ts";
 import { compileTextSearch } from "./text/text-search.ts";
 

@@ -17,11 +17,11 @@ import type { MqlDocument } from "../mql-document.ts";
 import { toEncoded, isDecoded } from "../mql-document.ts";
 import { tryWithoutPausing, shouldPause, computeInSlices, unfinished } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
-import type { MemoryReservation } from "../shared-part.ts";
+import type { MemoryReservation } from "../memory-reservation.ts";
 import type { Steps, Pausable } from "../steps.ts";
 import type { FieldPath } from "./field-path.ts";
 import { groupKey, groupKeyIfSmall, groupKeyInSteps, isSlowToCompare } from "./group-key.ts";
-import { estimateDocumentMemory } from "./held-bytes.ts";
+import { estimateDocumentMemory } from "./stage-memory.ts";
 import { isArrayIndex, joinFilter, joinValues, joinValuesInSteps } from "./join-values.ts";
 import { shouldPauseAfter } from "./stage.ts";
 

@@ -24,7 +24,7 @@ import { BytesMap } from "./bytes-map.ts";
 import { GroupFields } from "./group-fields.ts";
 import type { GroupAccumulators, AccumulatorInputs } from "./group-fields.ts";
 import { interruptibleGroupKey, isSlowToCompare } from "./group-key.ts";
-import { StageMemoryTracker, spillSettingsOf } from "./held-bytes.ts";
+import { StageMemoryTracker, spillSettingsOf } from "./stage-memory.ts";
 import { shouldPauseAfter, variablesOf } from "./stage.ts";
 import type { StageContext } from "./stage.ts";
 

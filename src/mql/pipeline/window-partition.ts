@@ -11,7 +11,7 @@ import { tryWithoutPausing, shouldPause, computeInSlices, unfinished } from "../
 import { Spool } from "../spill/spool.ts";
 import type { Steps, Pausable } from "../steps.ts";
 import { measureValueMemory } from "../value-memory.ts";
-import { StageMemoryTracker } from "./held-bytes.ts";
+import { StageMemoryTracker } from "./stage-memory.ts";
 import { shouldPauseAfter, variablesOf } from "./stage.ts";
 import type { StageContext } from "./stage.ts";
 import type { WindowOutput } from "./window-output.ts";

@@ -9,10 +9,14 @@ import { countWork } from "../../base/work-meter.ts";
 import { encodeIfSmall, encodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { shouldPause } from "../pauses.ts";
-import { estimateDocumentMemory, spillSettingsOf, stageBytesMax } from "../pipeline/held-bytes.ts";
+import {
+  estimateDocumentMemory,
+  spillSettingsOf,
+  stageBytesMax,
+} from "../pipeline/stage-memory.ts";
 import { shouldPauseAfter } from "../pipeline/stage.ts";
 import type { SharedMemoryBudget } from "../query-context.ts";
-import { MemoryReservation } from "../shared-part.ts";
+import { MemoryReservation } from "../memory-reservation.ts";
 import { sortedInSteps } from "../sorted-runs.ts";
 import type { Steps, Pausable } from "../steps.ts";
 import type { KeyOrder } from "./key-order.ts";

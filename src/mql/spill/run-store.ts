@@ -8,9 +8,9 @@
 import { isCronosError } from "../../base/errors.ts";
 import { countWorkForBytes } from "../../base/work-meter.ts";
 import { int32At } from "../../bson/read.ts";
-import { memoryLimitError, spillSettingsOf, stageBytesMax } from "../pipeline/held-bytes.ts";
+import { memoryLimitError, spillSettingsOf, stageBytesMax } from "../pipeline/stage-memory.ts";
 import type { SharedMemoryBudget, SpillFile } from "../query-context.ts";
-import { MemoryReservation } from "../shared-part.ts";
+import { MemoryReservation } from "../memory-reservation.ts";
 
 /** The size of a block. A larger record gets a block of its own. */
 const BLOCK_BYTES = 32 * 1024;

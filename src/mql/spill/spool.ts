@@ -4,7 +4,7 @@
  */
 import { encodeIfSmall, encodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { estimateDocumentMemory } from "../pipeline/held-bytes.ts";
+import { estimateDocumentMemory } from "../pipeline/stage-memory.ts";
 import type { SharedMemoryBudget } from "../query-context.ts";
 import type { Pausable } from "../steps.ts";
 import { RunReader, RunStore, RunWriter } from "./run-store.ts";

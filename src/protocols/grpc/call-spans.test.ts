@@ -8,7 +8,7 @@ import {
   RecordedSpans,
   traceparentOf,
 } from "../../../test/support/recorded-spans.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 
 const publish = "cronos_db.EventService/Publish";

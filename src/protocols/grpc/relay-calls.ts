@@ -13,8 +13,8 @@ import type { MetaRoute } from "../leader-route.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { notRunTrailers, http2Settings, unavailableTrailers } from "./forward-calls.ts";
 import { directCallPath } from "./messages/direct-calls.ts";
-import { failCall } from "./services/live-calls.ts";
-import type { LongLivedCalls } from "./services/live-calls.ts";
+import { failCall } from "./services/long-lived-calls.ts";
+import type { LongLivedCalls } from "./services/long-lived-calls.ts";
 
 const localRpcPattern =
   /^\/grpc\.|\.EventService\/(?:Publish(?:Batch|Each|Stream)?|Subscribe|Ack)$/;

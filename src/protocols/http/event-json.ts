@@ -30,7 +30,7 @@ import {
   string,
 } from "./schema.ts";
 import type { ValueOf } from "./schema.ts";
-import { hiddenPayload } from "../../engine/operations/payload-rights.ts";
+import { hiddenPayload } from "../../engine/operations/payload-permissions.ts";
 import { runOutcomes } from "../../models/events/schedules/past-runs.ts";
 
 export const eventIdCharsMax = 128;

@@ -8,7 +8,7 @@
 import type { IncomingMessage, Server } from "node:http";
 import type { LeaderRoute } from "../leader-route.ts";
 import type { WebSettings } from "./console/web-settings.ts";
-import { proxyRequests } from "./pass-requests.ts";
+import { proxyRequests } from "./proxy-requests.ts";
 
 const localPaths = /^\/(?:health(?:\/live|\/ready)?|metrics|ping|openapi\.json)$/;
 const nodePaths = /^\/api\/v1\/(?:cluster(?:\/\w+)?|server|reload)$/;

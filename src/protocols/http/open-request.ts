@@ -7,7 +7,7 @@ import { accountForHeader, userNameInHeader } from "../../engine/auth/request-au
 import { documentOperations } from "../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../engine/operations/event-operations.ts";
 import { consumerAccessRequests } from "../../engine/operations/guarded-events.ts";
-import { hasLostPermission } from "../../engine/auth/lost-rights.ts";
+import { hasLostPermission } from "../../engine/auth/lost-permissions.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import type { UserChange, Users } from "../../engine/auth/users.ts";

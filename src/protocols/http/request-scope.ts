@@ -5,13 +5,13 @@
 import type { FastifyRequest } from "fastify";
 import { invalidField } from "../../base/invalid-argument.ts";
 import { adminRequest } from "../../engine/auth/admin-request.ts";
-import { statisticsRequest } from "../../engine/auth/figures-request.ts";
+import { statisticsRequest } from "../../engine/auth/statistics-request.ts";
 import {
   accountForHeader,
   authenticateHeader,
   requireAccess,
 } from "../../engine/auth/request-auth.ts";
-import { authorizeOperation } from "../../engine/operations/gate.ts";
+import { authorizeOperation } from "../../engine/operations/authorize.ts";
 import { guardedSeriesKeys } from "../../engine/operations/guarded-series-keys.ts";
 import { guardedEvents } from "../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
@@ -22,7 +22,7 @@ import { userPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { globalNamespace } from "../../engine/common/session-namespace.ts";
 import type { RequestScope } from "../../engine/limits/limits.ts";
-import { browserContextOf } from "./console/visits.ts";
+import { browserContextOf } from "./console/browser-checks.ts";
 import {
   standaloneClusterView,
   isNamespacedRoute,

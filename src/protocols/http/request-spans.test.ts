@@ -7,7 +7,7 @@ import {
   RecordedSpans,
   traceparentOf,
 } from "../../../test/support/recorded-spans.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { CronosError } from "../../base/errors.ts";
 
 const { traceparent, tracestate } = exampleTraceContext;

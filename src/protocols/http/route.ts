@@ -21,7 +21,7 @@ import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventsApi } from "../../engine/events/events-api.ts";
 import type { Database } from "../../engine/library/database-api.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
-import type { QueryCaller } from "../../engine/series/results/query-asker.ts";
+import type { QueryCaller } from "../../engine/series/results/query-caller.ts";
 import type { QueryRegistry } from "../../engine/series/results/query-registry.ts";
 import type { StatsSource } from "../../engine/common/metrics.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -31,7 +31,7 @@ import type { Validator, JsonSchema, Schema } from "./schema.ts";
 import { object } from "./schema.ts";
 import type { ServerControl } from "./server-control.ts";
 import type { MonitorService } from "../../engine/monitor/monitors.ts";
-import type { ConnectionlessCommands } from "../resp/lone-commands.ts";
+import type { ConnectionlessCommands } from "../resp/connectionless-commands.ts";
 import type { Webhooks } from "../../engine/webhooks/webhooks.ts";
 import type { ShardControl } from "../../sharding/shard-control.ts";
 

@@ -2,7 +2,7 @@
 import type { AccessRequest } from "../../engine/auth/access-request.ts";
 import { adminRequest } from "../../engine/auth/admin-request.ts";
 import { replicaSetRule } from "../../engine/auth/roles.ts";
-import { firstDenial } from "../../engine/operations/gate.ts";
+import { firstDenial } from "../../engine/operations/authorize.ts";
 import type { Operation, OperationScope } from "../../engine/operations/operation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { CommandCall, OperationsOfCall, MongoCommand, OperationCall } from "./command.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MongoClient } from "mongodb";
 import { spanErrorType, RecordedSpans } from "../../../test/support/recorded-spans.ts";
-import { startInProcessServer } from "../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 
 test("each command has a span, with its collection and without its documents", async (t) => {
   const spans = new RecordedSpans(t);

@@ -6,7 +6,7 @@ import type { Span } from "@opentelemetry/api";
 import { readField } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
-import { andThen } from "../../engine/documents/soon.ts";
+import { andThen } from "../../engine/documents/maybe-promise.ts";
 import { codeNameOf } from "../../mql/mql-error.ts";
 import { startRequestSpan } from "../../ports/trace-context.ts";
 import { endSpan } from "../../ports/tracing.ts";

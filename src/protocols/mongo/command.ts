@@ -11,7 +11,7 @@ import type {
 } from "../../engine/operations/operation.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { MongoClient } from "./client.ts";
-import type { CommandReply } from "./request/answer.ts";
+import type { CommandReply } from "./request/reply.ts";
 import type { CommandArguments } from "./request/arguments.ts";
 import type { ClientSession } from "./sessions/client-session.ts";
 

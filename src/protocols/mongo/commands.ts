@@ -7,7 +7,7 @@ import { cursorCommands } from "./commands/cursors.ts";
 import { databaseCommands } from "./commands/databases.ts";
 import { explainCommands } from "./commands/explain.ts";
 import { failPointCommands } from "./commands/fail-point.ts";
-import { statisticsCommands } from "./commands/figures.ts";
+import { statisticsCommands } from "./commands/statistics.ts";
 import { fileCommands } from "./commands/file-digest.ts";
 import { findAndModifyCommands } from "./commands/find-and-modify.ts";
 import { helloCommands } from "./commands/hello.ts";

@@ -30,10 +30,10 @@ import type { CommandLookup } from "./command.ts";
 import { dispatch } from "./dispatch.ts";
 import type { PendingReply } from "./dispatch.ts";
 import type { MongoServer } from "./mongo-server.ts";
-import { encodeReply } from "./request/answer.ts";
+import { encodeReply } from "./request/reply.ts";
 import { errorReply } from "./request/failure.ts";
 import { compress, compressedOpcode, decompress, shouldCompressReply } from "./wire/compression.ts";
-import { LARGE_MESSAGE_BYTES } from "./wire/input-room.ts";
+import { LARGE_MESSAGE_BYTES } from "./wire/input-budget.ts";
 import {
   setMoreToCome,
   replyMessage,

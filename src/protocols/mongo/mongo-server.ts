@@ -25,7 +25,7 @@ import { Snapshots } from "./sessions/snapshots.ts";
 import { Topology } from "./topology.ts";
 import { TrafficCounters } from "./traffic.ts";
 import type { ProcessStatus } from "./traffic.ts";
-import { InputMemoryBudget } from "./wire/input-room.ts";
+import { InputMemoryBudget } from "./wire/input-budget.ts";
 
 /** The default maximum number of connections. Further connections are closed. */
 const CLIENTS_MAX = 10_000;

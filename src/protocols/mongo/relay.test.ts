@@ -6,7 +6,7 @@ import {
   cursorIdOf,
   keyedDocuments,
   retryableWriteFields,
-} from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
 
 test("a cursor can be read and killed through any process", async (t) => {
   const db = await BucketShards.divided(t, 9);

@@ -12,7 +12,7 @@ import { functionLibraryRequest } from "../../engine/auth/library-request.ts";
 import { namespacePermissions } from "../../engine/auth/namespace-access.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
-import { firstDenial } from "../../engine/operations/gate.ts";
+import { firstDenial } from "../../engine/operations/authorize.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { ruleCategoriesOf } from "./categories.ts";
 import { clientLine } from "./client-line.ts";

@@ -2,7 +2,7 @@
  * Determines the ACL categories of a command (@read, @write, @fast …). Redis commands have the same
  * categories as in Redis. For CronosDB's commands they are derived from the flags and the group.
  */
-import { observerCategories } from "../../engine/operations/payload-rights.ts";
+import { observerCategories } from "../../engine/operations/payload-permissions.ts";
 import { rulesByCommand } from "../../engine/operations/table.ts";
 import type { CommandGroup, CommandLookup, CommandSpec } from "./command.ts";
 import {

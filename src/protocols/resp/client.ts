@@ -3,7 +3,7 @@ import { toBinaryString } from "../../engine/auth/binary.ts";
 import { isPasswordless } from "../../engine/auth/users.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
-import { hasLostPermission } from "../../engine/auth/lost-rights.ts";
+import { hasLostPermission } from "../../engine/auth/lost-permissions.ts";
 import { consumerAccessRequests } from "../../engine/operations/guarded-events.ts";
 import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import {

@@ -6,7 +6,7 @@ import {
   RecordedSpans,
 } from "../../../test/support/recorded-spans.ts";
 import { until } from "../../../test/support/until.ts";
-import { listClients, startInProcessServer } from "../../../test/support/whole-server.ts";
+import { listClients, startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { CronosError } from "../../base/errors.ts";
 
 test("each command of a pipeline has a span, without its arguments", async (t) => {

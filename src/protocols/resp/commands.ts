@@ -44,7 +44,7 @@ import { streamReadCommands } from "./commands/streams/reads.ts";
 import { stringCommands } from "./commands/strings.ts";
 import { takeCommands } from "./commands/take.ts";
 import { transactionCommands } from "./commands/transactions.ts";
-import { maintenanceCommands } from "./commands/upkeep.ts";
+import { maintenanceCommands } from "./commands/maintenance.ts";
 import { zmapCommands } from "./commands/zmap.ts";
 import { zmapNumberCommands } from "./commands/zmap-numbers.ts";
 import { zwatchCommands } from "./commands/zwatch.ts";

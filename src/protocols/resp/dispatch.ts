@@ -7,7 +7,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import { tooManyItemsError } from "../../engine/operations/item-limit.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { isOutcomeUnknown } from "../../sharding/links/own-shard.ts";
+import { isOutcomeUnknown } from "../../sharding/links/local-shard.ts";
 import { accessDenial, checkAccess } from "./access.ts";
 import { admitCommand } from "./admit-command.ts";
 import { countItems } from "./command-keys.ts";

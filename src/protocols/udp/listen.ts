@@ -14,7 +14,7 @@ import { isError } from "../../base/any-realm.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
-import { normalizeLines } from "../../models/series/lines/plain-lines.ts";
+import { normalizeLines } from "../../models/series/lines/normalize-lines.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 
 /** The size at which a batch is written. */

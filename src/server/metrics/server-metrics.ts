@@ -17,14 +17,14 @@ import type {
   StatsSource,
 } from "../../engine/common/metrics.ts";
 import type { UdpCounts } from "../../protocols/udp/listen.ts";
-import type { CallObservation } from "../../protocols/grpc/services/open-call.ts";
+import type { CallObservation } from "../../protocols/grpc/services/call-tracking.ts";
 import type { HttpObservation } from "../../protocols/http/http-server.ts";
 import type { BackupStatistics } from "../scheduled-backups.ts";
 import { LimitMetrics } from "./limit-metrics.ts";
 import { TimingHistogram } from "./timing-histogram.ts";
 import { ShardMetrics } from "./shard-metrics.ts";
 import type { ShardReport } from "../../sharding/shards.ts";
-import type { DroppedSamples } from "../../protocols/http/influx/drop-tally.ts";
+import type { DroppedSamples } from "../../protocols/http/influx/dropped-samples.ts";
 
 const gauges = {
   topics: "Topics",

@@ -1,5 +1,5 @@
 /**
- * Preloads the gateway's code (front.ts) while the process is still a follower. After a takeover,
+ * Preloads the gateway's code (gateway.ts) while the process is still a follower. After a takeover,
  * loading it would block the requests that have waited for the new leader.
  */
 import type { ServerConfig } from "../config/server-config.ts";

@@ -12,7 +12,7 @@ import { settingsAfterDetach, serverConfig } from "../config/server-config.ts";
 import { exitOnUncaught, createLogger, reloadOnSignal } from "../run-server.ts";
 import type { RunServerOptions } from "../run-server.ts";
 import { RunningSettings } from "../running-settings.ts";
-import { redirectConsoleToLog, redirectWarningsToLog } from "../tell-console.ts";
+import { redirectConsoleToLog, redirectWarningsToLog } from "../redirect-console.ts";
 import { startTracing } from "../tracing/start-tracing.ts";
 import type { StartMessage } from "./messages.ts";
 import { sendToSupervisor } from "./messages.ts";

@@ -9,7 +9,7 @@ import type { RespListenOptions } from "../../protocols/resp/listen.ts";
 import { Routing } from "../../protocols/resp/routing/routing.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import { listenError } from "../listen-error.ts";
-import { GatewayReports } from "./front-reports.ts";
+import { GatewayReports } from "./gateway-reports.ts";
 
 export interface ServeShardOptions {
   readonly links: ShardsOptions;

@@ -9,11 +9,11 @@ import { noMetrics } from "../../engine/common/metrics.ts";
 import { openNode } from "../../engine/open/open-node.ts";
 import type { OpenNode } from "../../engine/open/open-node.ts";
 import { shardDirectory } from "../../engine/layout/directories.ts";
-import { clusterJoinOptions } from "../cluster-place.ts";
+import { clusterJoinOptions } from "../cluster-join-options.ts";
 import type { ClusterConfig, ServerConfig } from "../config/server-config.ts";
 import type { ServerParts } from "../server.ts";
 import { sendToSupervisor } from "./messages.ts";
-import type { ServeReplica } from "./served-copy.ts";
+import type { ServeReplica } from "./served-replica.ts";
 
 export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log" | "leaseProgram"> {
   readonly shard: number;

@@ -1,6 +1,6 @@
 /**
  * The lifecycle of a shard process, which the supervisor starts. The meta shard's process runs a
- * full Server. The other processes serve RESP and run a gateway (front.ts); in a cluster, they do
+ * full Server. The other processes serve RESP and run a gateway (gateway.ts); in a cluster, they do
  * so only while they lead their shard.
  */
 import type { Socket } from "node:net";
@@ -33,16 +33,16 @@ import { reachableAddress, reachableHost } from "../reachable-address.ts";
 import { sendPoints } from "../send-points.ts";
 import { Server } from "../server.ts";
 import type { JoinedShards, ListenContext, ReadyLine, ServerParts } from "../server.ts";
-import { startClusterReconcilers } from "./cluster-keepers.ts";
-import { startGateway } from "./front.ts";
+import { startClusterReconcilers } from "./cluster-reconcilers.ts";
+import { startGateway } from "./gateway.ts";
 import { loadProtocols } from "./load-protocols.ts";
 import { isSharedPort, sendToSupervisor } from "./messages.ts";
 import type { SupervisorCommand, ShardProcessInfo } from "./messages.ts";
 import { ProcessPlanner } from "./planner.ts";
 import { serveShard } from "./serve-shard.ts";
 import type { ServedShard, ServeShardOptions } from "./serve-shard.ts";
-import { replicaServer } from "./served-copy.ts";
-import type { ServeReplica } from "./served-copy.ts";
+import { replicaServer } from "./served-replica.ts";
+import type { ServeReplica } from "./served-replica.ts";
 import { SharedPorts } from "./shared-ports.ts";
 
 const UPGRADE_POLL_MS = 200;

@@ -18,7 +18,7 @@ import {
   refuseHalfDetached,
   removeDrainedShards,
   removeReplicas,
-} from "../../engine/open/own-directories.ts";
+} from "../../engine/open/shard-directories.ts";
 import { backoffMs } from "../../ports/backoff.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { context, diag, trace } from "@opentelemetry/api";
 import { must } from "../../base/assert.ts";
-import { ThrottledWarnings } from "../../engine/common/rare-warnings.ts";
+import { ThrottledWarnings } from "../../engine/common/throttled-warnings.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { inSpan } from "../../ports/tracing.ts";
 import { tracingSettings } from "../config/tracing-settings.ts";

@@ -1,6 +1,6 @@
 /** Turns tracing on if the environment asks for it. Only then is the SDK loaded. */
 import { toCronosError } from "../../base/errors.ts";
-import { ThrottledWarnings } from "../../engine/common/rare-warnings.ts";
+import { ThrottledWarnings } from "../../engine/common/throttled-warnings.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import { tracingSettings } from "../config/tracing-settings.ts";

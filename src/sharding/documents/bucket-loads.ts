@@ -1,7 +1,7 @@
 /** Reports the load of each bucket to the load balancer, and decides which buckets it may move. */
 import type { LinkService } from "../../cluster/links.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { readBucketTotals } from "../../models/documents/figures.ts";
+import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { isMovable } from "../../models/documents/placement-rules.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import type { LoadUnitKind } from "../placement/load-balancer.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, keyedDocuments } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
 
 test("buckets leave a drained shard, and a divided bucket extends to a new shard", async (t) => {
   const db = await BucketShards.divided(t, 90);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, keyedDocuments } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
 import { sleep } from "../../ports/sleep.ts";
 
 const add = 'BUCKET.UPDATE b {} {"$inc":{"n":1}} ALL';

@@ -9,7 +9,7 @@ import { awaitAllWrites } from "../../base/outcome.ts";
 import { lostResponseError } from "../../cluster/link.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { connectionClosedError } from "../../engine/sessions/call-context.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
@@ -27,7 +27,7 @@ import {
   isOutcomeUnknown,
   unknownToAborted,
   abortedError,
-} from "../links/own-shard.ts";
+} from "../links/local-shard.ts";
 import { invokeDocumentCall, isWriteCall, openNamespaceContext } from "./documents-host.ts";
 import type { DocumentCallName, DocumentResultOf } from "./documents-host.ts";
 import { runOnBucketPart } from "./part-call.ts";

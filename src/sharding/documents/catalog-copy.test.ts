@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeObject } from "../../../test/support/documents-fixture.ts";
-import { BucketShards, keyedDocuments } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
 import { hashedKeyPattern, shardOfDocument } from "../../models/documents/placement.ts";
 
 test("a definition applies on all shards when it is acknowledged", async (t) => {

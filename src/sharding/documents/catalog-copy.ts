@@ -28,7 +28,7 @@ import {
 import { sleep } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { executeWithoutQuotas, withoutQuotas } from "../links/own-shard.ts";
+import { executeWithoutQuotas, withoutQuotas } from "../links/local-shard.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
 /**

@@ -5,8 +5,8 @@ import {
   BucketShards,
   cursorIdOf,
   keyedDocuments,
-} from "../../../test/support/spread-buckets.ts";
-import type { PlainDocument } from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
+import type { PlainDocument } from "../../../test/support/sharded-buckets.ts";
 import { changeKey } from "../../models/documents/rows.ts";
 
 test("a change stream keeps its order and its resume tokens across moves and restarts", async (t) => {

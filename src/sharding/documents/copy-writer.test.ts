@@ -4,7 +4,7 @@ import {
   BucketShards,
   shardKeyValueFor,
   plantDuplicates,
-} from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
 
 test("a move lists all duplicate ids, and succeeds once they are deleted", async (t) => {
   const db = await BucketShards.divided(t, 0, "k");

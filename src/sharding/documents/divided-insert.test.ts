@@ -4,8 +4,8 @@ import {
   BucketShards,
   keyedDocuments,
   retryableWriteFields,
-} from "../../../test/support/spread-buckets.ts";
-import type { PlainDocument } from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
+import type { PlainDocument } from "../../../test/support/sharded-buckets.ts";
 
 test("an ordered insert stores nothing after a duplicate", async (t) => {
   const db = await BucketShards.divided(t, 1);

@@ -13,7 +13,7 @@ import { partlyAppliedError } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { lostResponseError } from "../../cluster/link.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type {
   FailedStatement,
   InsertRequest,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, keyedDocuments } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
 import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { must } from "../../base/assert.ts";
 import { shardOfDocument } from "../../models/documents/placement.ts";

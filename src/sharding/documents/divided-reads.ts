@@ -6,7 +6,7 @@ import { must } from "../../base/assert.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { DistinctRequest, ScanRequest } from "../../engine/documents/document-calls.ts";
 import { StepCursor } from "../../engine/documents/document-cursor.ts";
 import type {
@@ -19,7 +19,7 @@ import type {
   MaybePromise,
   VectorRequest,
 } from "../../engine/documents/documents-api.ts";
-import { InMemoryCursor } from "../../engine/documents/few-documents.ts";
+import { InMemoryCursor } from "../../engine/documents/equality-lookup.ts";
 import { collectDistinctValues } from "../../engine/documents/read-documents.ts";
 import { collationOf, queryContext } from "../../engine/documents/selection.ts";
 import { StepReader } from "../../engine/documents/step-reader.ts";

@@ -4,7 +4,7 @@ import {
   BucketShards,
   keyedDocuments,
   retryableWriteFields,
-} from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
 
 test("an upsert may set the shard key", async (t) => {
   const db = await BucketShards.divided(t, 1, "k");

@@ -6,7 +6,7 @@ import { readField } from "../../bson/read.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { documentIdOf } from "../../engine/documents/buckets.ts";
 import { firstDocument } from "../../engine/documents/document-cursor.ts";
 import type {

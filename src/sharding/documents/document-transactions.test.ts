@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { BucketShards, retryableWriteFields } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, retryableWriteFields } from "../../../test/support/sharded-buckets.ts";
 import { testSeed } from "../../../test/support/torture.ts";
 import { mongoCodes } from "../../mql/mql-error.ts";
 import { sleep } from "../../ports/sleep.ts";

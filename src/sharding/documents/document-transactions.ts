@@ -8,7 +8,7 @@ import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
-import { abortToNotRun, reasonProcessDown, abortedError } from "../links/own-shard.ts";
+import { abortToNotRun, reasonProcessDown, abortedError } from "../links/local-shard.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 

@@ -6,8 +6,8 @@ import {
   cursorIdOf,
   keyedDocuments,
   retryableWriteFields,
-} from "../../../test/support/spread-buckets.ts";
-import type { PlainDocument } from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
+import type { PlainDocument } from "../../../test/support/sharded-buckets.ts";
 
 function stream(startAtOperationTime?: unknown): PlainDocument {
   const $changeStream = startAtOperationTime === undefined ? {} : { startAtOperationTime };

@@ -12,11 +12,11 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { scopesOverlap } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { changesFrom, nextChangeNumber } from "../../models/documents/changes.ts";
-import type { ChangeHandover } from "../../models/documents/recent-parts.ts";
+import type { ChangeHandover } from "../../models/documents/change-handover.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import { RowsLockedError } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { withoutQuotas } from "../links/own-shard.ts";
+import { withoutQuotas } from "../links/local-shard.ts";
 import type { ChangeOutbox } from "./change-outbox.ts";
 import type { BucketPartsHost } from "./part-server.ts";
 

@@ -7,7 +7,7 @@ import {
   errorCodeOf,
   shardKeyValueFor,
   updateCommand,
-} from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
 import { mongoCodes } from "../../mql/mql-error.ts";
 
 const insertOn = (shard: number) => ({

@@ -6,7 +6,7 @@ import {
   cursorIdOf,
   keyedDocuments,
   retryableWriteFields,
-} from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
 import { indexEntryPrefix } from "../../models/documents/rows.ts";
 
 test("an update of one document changes its shard key once, and is one event", async (t) => {

@@ -10,7 +10,7 @@ import type {
   ShardKeyChange,
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
-import { andThen } from "../../engine/documents/soon.ts";
+import { andThen } from "../../engine/documents/maybe-promise.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { documentRowKey } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";

@@ -6,7 +6,7 @@ import {
   shardKeyValueFor,
   keyedDocuments,
   updateCommand,
-} from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
 import { mongoCodes } from "../../mql/mql-error.ts";
 
 const multi = { multi: true };

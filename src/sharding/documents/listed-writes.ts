@@ -11,7 +11,7 @@ import { orderedKey } from "../../bson/ordered-key.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { lostResponseError } from "../../cluster/link.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { documentIdOf } from "../../engine/documents/buckets.ts";
 import type { DocumentCursor, FindRequest } from "../../engine/documents/documents-api.ts";
 import { restrictFilterToIds } from "../../engine/documents/update-documents.ts";

@@ -9,7 +9,7 @@ import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { decodeBucket, mergeIndexFlags } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { dropUnusedRows, allocateCatalogId } from "../../models/documents/catalog.ts";
@@ -19,12 +19,12 @@ import type { BucketMove, BucketShardLayout, MovePhase } from "../../models/docu
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { executeWithoutQuotas } from "../links/own-shard.ts";
+import { executeWithoutQuotas } from "../links/local-shard.ts";
 import type { CopyProgress } from "../moves/row-sender.ts";
 import { runMove } from "../moves/run-move.ts";
 import type { MoveSteps } from "../moves/run-move.ts";
-import { moveInterruptedError } from "./bucket-copies.ts";
-import type { BucketCopyCalls, BucketMoveId } from "./bucket-copies.ts";
+import { moveInterruptedError } from "./bucket-copier.ts";
+import type { BucketCopyCalls, BucketMoveId } from "./bucket-copier.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import type { BucketPartsHost } from "./part-server.ts";
 

@@ -4,7 +4,7 @@ import {
   BucketShards,
   shardKeyValueFor,
   updateCommand,
-} from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
 import { testSeed } from "../../../test/support/torture.ts";
 
 test("frequent updates of a document do not starve a change of its key", async (t) => {

@@ -7,7 +7,7 @@ import type {
   ShardKeyChange,
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
-import { expectSync } from "../../engine/documents/soon.ts";
+import { expectSync } from "../../engine/documents/maybe-promise.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { hasScatteredIds } from "../../models/documents/placement.ts";
 import { findReceipt } from "../../models/documents/receipts.ts";

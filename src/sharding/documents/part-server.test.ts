@@ -6,7 +6,7 @@ import {
   cursorIdOf,
   keyedDocuments,
   retryableWriteFields,
-} from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
 
 test("a cursor keeps its state over a move, and fails when its shard restarts", async (t) => {
   const db = await BucketShards.divided(t, 900);

@@ -30,8 +30,8 @@ import type { DocumentCallName, DocumentsHost, DocumentResultOf } from "./docume
 import type { TransactionAddress } from "./id-lookups.ts";
 import { runOnBucketPart } from "./part-call.ts";
 import type { BucketPartCall } from "./part-call.ts";
-import { RemoteCursor } from "./part-cursor.ts";
-import type { RemoteCursorBatch } from "./part-cursor.ts";
+import { RemoteCursor } from "./remote-cursor.ts";
+import type { RemoteCursorBatch } from "./remote-cursor.ts";
 import type { PartSnapshots } from "./part-snapshots.ts";
 import type { UniqueIds } from "./unique-ids.ts";
 import { fromWire, decodeWireReply, toWire, encodeWireReply } from "./wire.ts";

@@ -5,7 +5,7 @@ import {
   BucketShards,
   shardKeyValueFor,
   updateCommand,
-} from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
 import { must } from "../../base/assert.ts";
 
 test("a read that waits for a shard sees a moving or replaced document once", async (t) => {

@@ -4,7 +4,7 @@ import {
   BucketShards,
   keyedDocuments,
   retryableWriteFields,
-} from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
 import { indexEntryPrefix } from "../../models/documents/rows.ts";
 
 test("an index becomes unique only if no shard has duplicates", async (t) => {

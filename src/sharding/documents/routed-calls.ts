@@ -1,11 +1,11 @@
 /** Implements the document calls by routing each to the shards that have its bucket. */
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
 import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { collectDistinctValues } from "../../engine/documents/read-documents.ts";
-import { andThen } from "../../engine/documents/soon.ts";
+import { andThen } from "../../engine/documents/maybe-promise.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { bucketMovedError, isOnlyOnShard } from "../../models/documents/placement.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
@@ -14,7 +14,7 @@ import { DividedReads } from "./divided-reads.ts";
 import { DividedWrites } from "./divided-writes.ts";
 import type { DocumentCallName, DocumentRequestOf, DocumentResultOf } from "./documents-host.ts";
 import { ShardInputs } from "./shard-inputs.ts";
-import { routePipeline, usesOtherShards } from "./spread-pipeline.ts";
+import { routePipeline, usesOtherShards } from "./cross-shard-pipeline.ts";
 
 /**
  * `beforeInsert` runs before each insert or upsert, and can create a missing bucket on another

@@ -5,7 +5,7 @@ import { preparedKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
 import { findDuplicateIds } from "../../models/documents/duplicate-ids.ts";
 import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
 import { documentRowPrefix } from "../../models/documents/rows.ts";
-import { KeyRangeSet } from "../../shard/turns.ts";
+import { KeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { readPreparedHeader } from "../transactions/prepared-writes.ts";
 

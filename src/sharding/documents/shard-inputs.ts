@@ -2,7 +2,7 @@
  * Adapts cursors on shards to be the inputs of a synchronous pipeline. The pipeline pauses while a
  * batch is being fetched.
  */
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { RemoteQueryInputs } from "../../engine/documents/step-reader.ts";
 import type { Steps, Pausable } from "../../mql/steps.ts";

@@ -6,7 +6,7 @@ import {
   cursorIdOf,
   keyedDocuments,
   updateCommand,
-} from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
 
 test("a cursor returns each document once, and does not delay key changes", async (t) => {
   const db = await BucketShards.divided(t, 600, "k");

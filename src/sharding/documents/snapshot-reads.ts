@@ -1,12 +1,12 @@
 /** Runs a read on several parts of a bucket, so that it sees each document exactly once. */
 import { must } from "../../base/assert.ts";
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { Interruptions } from "../../engine/sessions/interruptions.ts";
 import { hasScatteredIds } from "../../models/documents/placement.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import type { DocumentCallName, DocumentResultOf } from "./documents-host.ts";
-import { RemoteCursor } from "./part-cursor.ts";
+import { RemoteCursor } from "./remote-cursor.ts";
 import type { BucketPartCall } from "./part-call.ts";
 import { isSnapshotLost } from "./part-snapshots.ts";
 

@@ -7,8 +7,8 @@ import {
   shardKeyValueFor,
   retryableWriteFields,
   updateCommand,
-} from "../../../test/support/spread-buckets.ts";
-import type { PlainDocument } from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
+import type { PlainDocument } from "../../../test/support/sharded-buckets.ts";
 import { mongoCodes } from "../../mql/mql-error.ts";
 
 const { DuplicateKey, WriteConflict } = mongoCodes;

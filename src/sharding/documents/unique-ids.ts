@@ -18,7 +18,7 @@ import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
 import { shardDownError } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { DocumentLockedError } from "../../engine/documents/document-locks.ts";
 import type { MaybePromise, IdUniquenessCheck } from "../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
@@ -30,8 +30,8 @@ import {
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { isInternalError } from "../../shard/operation.ts";
-import { RowsLockedError } from "../../shard/spread.ts";
-import { reasonProcessDown, abortedError } from "../links/own-shard.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
+import { reasonProcessDown, abortedError } from "../links/local-shard.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { footprintOf } from "./id-lookups.ts";
 import type {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, keyedDocuments } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
 import { lostResponseError } from "../../cluster/link.ts";
 import { sleep } from "../../ports/sleep.ts";
 

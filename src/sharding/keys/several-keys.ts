@@ -2,18 +2,18 @@
 import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushToMapList } from "../../base/maps.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { Keyspace, shortenLongName } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import { databaseId } from "../../models/namespaces/databases.ts";
-import type { StoredKeyRangeSet } from "../../shard/turns.ts";
+import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { ShardKeyAccess } from "../transactions/coordinator.ts";
 import type { LockRequest } from "../transactions/key-locks.ts";
 import type { KeyListSlice, KeySliceRequest } from "../transactions/key-operations.ts";
 import { lockStripesOf } from "../transactions/lock-names.ts";
 import type { MapEntryKeys } from "../transactions/lock-names.ts";
-import { unknownToAborted, abortToNotRun } from "../links/own-shard.ts";
+import { unknownToAborted, abortToNotRun } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The conditions that a transaction which changes events waits for before it is retried. */

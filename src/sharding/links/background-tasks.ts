@@ -13,7 +13,7 @@
 import { toCronosError } from "../../base/errors.ts";
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import type { Links } from "../../cluster/links.ts";
-import { ThrottledWarnings } from "../../engine/common/rare-warnings.ts";
+import { ThrottledWarnings } from "../../engine/common/throttled-warnings.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 

@@ -18,7 +18,7 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
-import type { LocalShard } from "./own-shard.ts";
+import type { LocalShard } from "./local-shard.ts";
 import { logEndKind, readShardIdentity } from "../../engine/layout/rows.ts";
 import type { ShardIdentity } from "../../engine/layout/rows.ts";
 

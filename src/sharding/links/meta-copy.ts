@@ -33,8 +33,8 @@ import { databaseId } from "../../engine/common/database-id.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import { limitsPrefix } from "../../engine/limits/subjects.ts";
 import { loadedScriptsPrefix } from "../../engine/scripts/script-rows.ts";
-import { withoutQuotas } from "./own-shard.ts";
-import type { LocalShard } from "./own-shard.ts";
+import { withoutQuotas } from "./local-shard.ts";
+import type { LocalShard } from "./local-shard.ts";
 import {
   identityKey,
   slotMapKey,

@@ -14,7 +14,7 @@ import { createPerShard } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { baseNamespaceId } from "../../models/namespaces/databases.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import type { LocalShard } from "./own-shard.ts";
+import type { LocalShard } from "./local-shard.ts";
 
 /**
  * The maximum duration of a hold. A client that does not read its replies must not delay other

@@ -5,7 +5,7 @@
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
-import type { LocalShard } from "./own-shard.ts";
+import type { LocalShard } from "./local-shard.ts";
 
 const POLL_MS = 1_000;
 const SILENT_MS_MAX = 5_000;

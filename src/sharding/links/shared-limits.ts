@@ -10,7 +10,7 @@ import type { LimitName } from "../../engine/limits/limit-names.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { RateBucket } from "../../engine/limits/rate.ts";
 import type { LimitSubject } from "../../engine/limits/subject.ts";
-import type { LocalShard } from "./own-shard.ts";
+import type { LocalShard } from "./local-shard.ts";
 
 const REPORT_MS = 100;
 

@@ -10,8 +10,8 @@ import {
 import { namespaceIdOfMapRow, allMapRows, ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { executeWithoutQuotas } from "../links/own-shard.ts";
-import type { ShardParts } from "../links/own-shard.ts";
+import { executeWithoutQuotas } from "../links/local-shard.ts";
+import type { ShardParts } from "../links/local-shard.ts";
 import { rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const STEP_MAPS = 256;

@@ -12,8 +12,8 @@
 import type { CronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { executeWithoutQuotas } from "../links/own-shard.ts";
-import type { LocalShard } from "../links/own-shard.ts";
+import { executeWithoutQuotas } from "../links/local-shard.ts";
+import type { LocalShard } from "../links/local-shard.ts";
 import { applyCopyPiece, RowSender } from "./row-sender.ts";
 import type { CopyProgress, MovingRows, CopyPiece } from "./row-sender.ts";
 

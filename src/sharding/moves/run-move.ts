@@ -5,7 +5,7 @@
  *   begin ─▶ copy and follow ─▶ hold calls ─▶ switch ─▶ drop the source's rows
  *     └─────────────┴───────────────┴─ on failure ────▶ drop the copy
  */
-import type { LocalShard } from "../links/own-shard.ts";
+import type { LocalShard } from "../links/local-shard.ts";
 
 /** The parts of a move that depend on the model. `Placed` describes the new owner. */
 export interface MoveSteps<Placed> {

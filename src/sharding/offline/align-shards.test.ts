@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { StoppedNode } from "../../../test/support/stopped-shards.ts";
 import { must } from "../../base/assert.ts";
 import { logIndex } from "../../base/ids.ts";
-import { copyProgressFile } from "../../cluster/copy-place-file.ts";
+import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { initialCopyProgress } from "../../cluster/copy-rows.ts";
 import { shardNumbers, SlotMap } from "../../cluster/slot-map.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";

@@ -9,13 +9,13 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { copyProgressFile } from "../../cluster/copy-place-file.ts";
+import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
 import type { ShutdownPosition } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { causalCut } from "../../engine/backup/causal-cut.ts";
 import { GrowingStreamLog } from "../../engine/backup/growing-stream.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import {
   applyLog,
   missingShardError,

@@ -5,7 +5,7 @@ import { logIndex } from "../../base/ids.ts";
 import { detachShards } from "./detach-shards.ts";
 import type { DetachShardsOptions } from "./detach-shards.ts";
 import { shardsOfNode } from "../../engine/layout/directories.ts";
-import { refuseHalfDetached } from "../../engine/open/own-directories.ts";
+import { refuseHalfDetached } from "../../engine/open/shard-directories.ts";
 
 const detached = [
   "data/shards/1 is detached from its cluster, with all records up to 1",

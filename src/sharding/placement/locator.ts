@@ -13,9 +13,9 @@ import type {
   ShardProcess,
 } from "../../engine/parts/shard-locations.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import type { LocalShard } from "../links/own-shard.ts";
-import { shardOfPartition } from "../topics/topic-place.ts";
-import type { ShardedTopics } from "../topics/spread-topics.ts";
+import type { LocalShard } from "../links/local-shard.ts";
+import { shardOfPartition } from "../topics/topic-location.ts";
+import type { ShardedTopics } from "../topics/sharded-topics.ts";
 
 export interface LocatorParts extends LocalShard, Pick<ShardLocator, "checkCurrent"> {
   readonly self: ShardProcess;

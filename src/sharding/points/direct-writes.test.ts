@@ -6,8 +6,8 @@ import {
   pointPerHost,
   SeriesShards,
   START_SECONDS,
-} from "../../../test/support/spread-series.ts";
-import { STREAM_RESUME_MS } from "../../engine/series/standing/resume-hold.ts";
+} from "../../../test/support/sharded-series.ts";
+import { STREAM_RESUME_MS } from "../../engine/series/standing/stream-log-retention.ts";
 
 const fields = 'v=1,s="a b",i=-7i,b=t';
 const body = repeatToDirectWriteSize(pointPerHost(fields, START_SECONDS));

@@ -18,11 +18,11 @@ import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
 import { createPacingContext, Pacer } from "../../influxql/select/plan/pacer.ts";
 import { BatchBuilder } from "../../models/series/lines/batch-builder.ts";
-import { CachedLineParser } from "../../models/series/lines/known-lines.ts";
-import type { LineParserMetadata } from "../../models/series/lines/known-lines.ts";
+import { CachedLineParser } from "../../models/series/lines/cached-line-parser.ts";
+import type { LineParserMetadata } from "../../models/series/lines/cached-line-parser.ts";
 import type { LineSource } from "../../models/series/lines/line-source.ts";
 import type { LineWriter } from "../../models/series/lines/line-writer.ts";
-import { normalizeLines } from "../../models/series/lines/plain-lines.ts";
+import { normalizeLines } from "../../models/series/lines/normalize-lines.ts";
 import { splitBatch } from "../../models/series/lines/split-batch.ts";
 import type { WriteBatch } from "../../models/series/lines/write-batch.ts";
 import { WriteReport } from "../../models/series/lines/write-report.ts";
@@ -31,7 +31,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { FeedBypass } from "../../engine/series/standing/feed-bypass.ts";
 import { seriesSlot } from "../../engine/series/points/point-calls.ts";
 import type { PointCalls } from "../../engine/series/points/point-calls.ts";
-import type { ShardedPointStore } from "../../engine/series/points/spread-points.ts";
+import type { ShardedPointStore } from "../../engine/series/points/sharded-point-store.ts";
 
 /** Bodies below this size cost less to parse than to send to another process. */
 export const DIRECT_BYTES_MIN = 8 * 1024;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pointPerHost, SeriesShards, sum } from "../../../test/support/spread-series.ts";
+import { pointPerHost, SeriesShards, sum } from "../../../test/support/sharded-series.ts";
 
 test("PointMover does not restore deleted points when a series returns to a shard", async (t) => {
   const series = await SeriesShards.start(t, { count: 3, spread: 1 });

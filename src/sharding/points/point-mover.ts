@@ -8,7 +8,7 @@
  * deliveries, so it never overwrites a newer value. Copying twice is harmless, so after a restart
  * the copy starts over.
  */
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { jsonBytes } from "../../models/series/catalog/catalog-rows.ts";
 import type { SlotMap } from "../../cluster/slot-map.ts";
 import type { Measurement } from "../../models/series/catalog/measurement.ts";

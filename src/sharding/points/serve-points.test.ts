@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pointPerHost, SeriesShards } from "../../../test/support/spread-series.ts";
+import { pointPerHost, SeriesShards } from "../../../test/support/sharded-series.ts";
 
 test("servePoints() does not let a call from a closed link overwrite newer points", async (t) => {
   const series = await SeriesShards.start(t);

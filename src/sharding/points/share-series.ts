@@ -3,8 +3,8 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
 import type { FeedBypass } from "../../engine/series/standing/feed-bypass.ts";
 import { DirectWrites } from "./direct-writes.ts";
-import { ForwardedWrites } from "./passed-writes.ts";
-import type { WritePermissions } from "./passed-writes.ts";
+import { ForwardedWrites } from "./forwarded-writes.ts";
+import type { WritePermissions } from "./forwarded-writes.ts";
 import { servePoints } from "./serve-points.ts";
 import type { PointServiceParts } from "./serve-points.ts";
 

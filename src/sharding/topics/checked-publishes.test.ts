@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 
 const keyed = (id: string, key: number) => {
   return { topic: "t", id, payload: "x", meta: { partition_key: key } };

@@ -20,11 +20,11 @@ import { eventsOfPublish, mergePublishParts, splitPublish } from "./publish-call
 import type { PublishCall, AnyPublishReceipt } from "./publish-call.ts";
 import { packIds } from "./part-calls.ts";
 import type { TopicPartCalls } from "./part-calls.ts";
-import type { TopicLocations } from "./shared-places.ts";
+import type { TopicLocations } from "./topic-locations.ts";
 import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { shardOfPartition, shardsOfTopic } from "./topic-place.ts";
-import type { TopicLocation } from "./topic-place.ts";
+import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
 import type { TopicPlacer } from "./topic-placer.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 

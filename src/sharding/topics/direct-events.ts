@@ -27,7 +27,7 @@ import type {
   TopicCallResult,
   TopicCalls,
 } from "./topic-calls.ts";
-import { shardOfPartition } from "./topic-place.ts";
+import { shardOfPartition } from "./topic-location.ts";
 
 export interface DirectEventsParts extends Omit<StreamParts, "namespaceId"> {
   readonly calls: TopicCalls;

@@ -8,7 +8,7 @@ import { checkWellFormed } from "../../base/well-formed.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { checkGroupName, checkSeekOffset } from "../../models/events/groups/groups.ts";
-import { randomName } from "../../models/events/groups/new-name.ts";
+import { randomName } from "../../models/events/groups/random-name.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
@@ -16,7 +16,7 @@ import { subscribeRequest } from "../../engine/events/subscribe-request.ts";
 import type { GroupIdentity, TopicPartCalls } from "./part-calls.ts";
 import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { shardsOfTopic } from "./topic-place.ts";
+import { shardsOfTopic } from "./topic-location.ts";
 
 export interface DividedGroupsParts extends Pick<
   TopicParts,

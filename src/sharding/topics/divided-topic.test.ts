@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 
 /** test/simulation/divided-topic.fuzz.test.ts compares all calls with those of a whole topic. */
 test("the statistics of a divided topic cover all its shards", async (t) => {

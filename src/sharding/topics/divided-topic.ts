@@ -3,7 +3,7 @@ import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { awaitAllWrites, throwPartlyApplied } from "../../base/outcome.ts";
 import type { Links, LinkService } from "../../cluster/links.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
 import { methodInvoker } from "../../engine/operations/operation.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
@@ -23,12 +23,12 @@ import type {
   StoredEvent,
 } from "../../engine/events/events-api.ts";
 import type { DividedGroups } from "./divided-groups.ts";
-import { sumFields, mergeGroupInfo, mergeTopicInfo, mergeByKey } from "./join-parts.ts";
+import { sumFields, mergeGroupInfo, mergeTopicInfo, mergeByKey } from "./merge-results.ts";
 import { mergePages } from "./merge-pages.ts";
 import { packIds } from "./part-calls.ts";
 import type { TopicPartCalls } from "./part-calls.ts";
 import type { TopicCallArguments, TopicCallName, TopicCallResult } from "./topic-calls.ts";
-import { shardOfPartition, shardsOfTopic } from "./topic-place.ts";
+import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 
 const changes = [
   "changed",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 
 test("a blocked subscriber is sent one megabyte ahead, and the rest later", async (t) => {
   const world = await TopicShards.start(t);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 
 const dedupTtlMs = 20_000;
 const kinds = { finishTimes: 25, consumed: 26, idCheck: 27, idsKept: 28 };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { must } from "../../base/assert.ts";
 
 /** A transaction is prepared on shard 2, and waits for shard 1, which is paused. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 
 test("a batch for several topics is stored on their shards, with one receipt", async (t) => {
   const world = await TopicShards.start(t);

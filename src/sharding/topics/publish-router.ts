@@ -16,9 +16,9 @@ import {
   topicsOfPublish,
 } from "./publish-call.ts";
 import type { PublishCall, AnyPublishReceipt, PublishPart } from "./publish-call.ts";
-import type { TopicLocations } from "./shared-places.ts";
-import { isNewTopic, shardOfPartition } from "./topic-place.ts";
-import type { TopicLocation } from "./topic-place.ts";
+import type { TopicLocations } from "./topic-locations.ts";
+import { isNewTopic, shardOfPartition } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
 /** A shard number, or a topic whose events the meta shard must check for duplicates. */

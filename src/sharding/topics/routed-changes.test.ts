@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { reportSeedOnFailure, seeds } from "../../../test/support/torture.ts";
 import { must } from "../../base/assert.ts";
 import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";

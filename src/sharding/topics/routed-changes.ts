@@ -4,7 +4,7 @@
  *
  * A transaction that holds key locks must not wait for a move or for held events, because these may
  * in turn be waiting for its keys. It restarts instead, and waits before it takes its locks
- * (found-locks.ts).
+ * (discovered-locks.ts).
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
@@ -14,7 +14,7 @@ import { unknownOutcomeError } from "../../base/outcome.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { checkId } from "../../engine/events/batch-queries.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { BatchInput } from "../../engine/events/results-api.ts";
@@ -25,25 +25,25 @@ import { batchKeys } from "../../models/events/results/batch-rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { activeTrace } from "../../ports/trace-context.ts";
 import { invalidWriteError } from "../../shard/operation.ts";
-import type { DiscoveredLocks } from "../keys/found-locks.ts";
+import type { DiscoveredLocks } from "../keys/discovered-locks.ts";
 import type { TopicLockRequest } from "../keys/several-keys.ts";
 import {
   unknownToAborted,
   abortToNotRun,
   reasonTopicsChanged,
   abortedError,
-} from "../links/own-shard.ts";
+} from "../links/local-shard.ts";
 import type { CommitResult } from "../transactions/branch-messages.ts";
 import type { Coordinator } from "../transactions/coordinator.ts";
 import type { DeferredChanges } from "../transactions/cross-shard-transaction.ts";
 import type { PreparedEvents } from "./prepared-events.ts";
-import { isRemoteTopic } from "./shared-places.ts";
-import type { TopicLocations } from "./shared-places.ts";
+import { isRemoteTopic } from "./topic-locations.ts";
+import type { TopicLocations } from "./topic-locations.ts";
 import { batchChanges, changeByShard, topicNameOf } from "./topic-change.ts";
 import type { ChangeResult, ShardChange, TopicChange } from "./topic-change.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { isNewTopic, shardsOfTopic } from "./topic-place.ts";
-import type { TopicLocation } from "./topic-place.ts";
+import { isNewTopic, shardsOfTopic } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
 import type { PlacementCalls } from "./topic-placer.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 

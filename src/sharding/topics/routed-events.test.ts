@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 
 test("an encoded batch is split among the shards, with its options", async (t) => {

@@ -18,13 +18,13 @@ import { DirectEvents } from "./direct-events.ts";
 import type { DirectEventsParts } from "./direct-events.ts";
 import { DividedTopic } from "./divided-topic.ts";
 import type { DividedTopicParts } from "./divided-topic.ts";
-import { sumFields, mergeByKey, mergeGroupInfo, mergeTopicInfo } from "./join-parts.ts";
-import type { NewTopicPlacer } from "./new-topics.ts";
+import { sumFields, mergeByKey, mergeGroupInfo, mergeTopicInfo } from "./merge-results.ts";
+import type { NewTopicPlacer } from "./new-topic-placer.ts";
 import type { OutboxSender } from "./outbox-sender.ts";
 import { RoutedReplay } from "./routed-replay.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
 import type { TopicCallArguments, TopicCallName, TopicCallResult } from "./topic-calls.ts";
-import { topicsByShard, isNewTopic, shardOfPartition, shardsOfTopic } from "./topic-place.ts";
+import { topicsByShard, isNewTopic, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicPlacer } from "./topic-placer.ts";
 
 export interface RoutedEventsParts

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 
 test("a replay arrives in pages, and fails with a clear error if its topic moves", async (t) => {
   const world = await TopicShards.start(t);

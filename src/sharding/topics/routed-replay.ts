@@ -10,7 +10,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedEvent } from "../../engine/events/encoded-events.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
 import type { StreamParts } from "./routed-subscription.ts";
-import { partitionShardsOf, shardsOfTopic } from "./topic-place.ts";
+import { partitionShardsOf, shardsOfTopic } from "./topic-location.ts";
 
 /** The current page from one shard. An empty page means that the shard has no more events. */
 interface Source {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 
 const idsOf = (count: number, from = 0) => Array.from({ length: count }, (_, n) => `t-${from + n}`);
 

@@ -10,7 +10,7 @@ import { shardDownError } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
 import type { MovedMember } from "../../models/events/groups/group.ts";
-import { randomName } from "../../models/events/groups/new-name.ts";
+import { randomName } from "../../models/events/groups/random-name.ts";
 import type {
   EncodedEventsApi,
   EncodedSubscribeOptions,
@@ -22,11 +22,11 @@ import { DeliveryQueue } from "./delivery-queue.ts";
 import type { ShardSubscription } from "./delivery-queue.ts";
 import type { DividedGroups } from "./divided-groups.ts";
 import type { HostedStreams, TopicStreamMessage, SubscriptionCommand } from "./hosted-streams.ts";
-import type { TopicLocations } from "./shared-places.ts";
+import type { TopicLocations } from "./topic-locations.ts";
 import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { shardOfPartition, shardsOfTopic } from "./topic-place.ts";
-import type { TopicLocation } from "./topic-place.ts";
+import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
 export interface StreamParts extends Pick<

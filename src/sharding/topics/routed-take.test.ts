@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 
 test("a take keeps waiting across moves, and its deliveries stay with its client", async (t) => {
   const world = await TopicShards.start(t);

@@ -6,8 +6,8 @@ import type { EncodedPoll, TakeOptions } from "../../engine/events/event-take.ts
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { deliveryBytes } from "./hosted-streams.ts";
 import type { StreamParts } from "./routed-subscription.ts";
-import { shardOfPartition, shardsOfTopic } from "./topic-place.ts";
-import type { TopicLocation } from "./topic-place.ts";
+import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
 
 const notNow = { ok: false, error: "", delayMs: 0, isPostponed: true } as const;
 

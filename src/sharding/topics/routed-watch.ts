@@ -2,7 +2,7 @@
 import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { StreamParts } from "./routed-subscription.ts";
-import { shardsOfTopic } from "./topic-place.ts";
+import { shardsOfTopic } from "./topic-location.ts";
 
 /** Starts the watch, and returns a function that stops it. */
 export function routedWatch(

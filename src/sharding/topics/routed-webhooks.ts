@@ -5,8 +5,8 @@ import type { WebhookRef, WebhookStore } from "../../engine/webhooks/webhooks.ts
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { RoutedEventsParts } from "./routed-events.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { shardOfPartition } from "./topic-place.ts";
-import type { TopicLocation } from "./topic-place.ts";
+import { shardOfPartition } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
 
 export function serveWebhookCalls({
   links,

@@ -1,8 +1,8 @@
 /** Runs one step of a bulk task. A task on a divided topic processes its shards in sequence. */
 import type { BulkTaskStep } from "../../engine/monitor/bulk-task-step.ts";
 import type { BulkTaskRow } from "../../engine/monitor/bulk-task.ts";
-import { shardsOfTopic } from "./topic-place.ts";
-import type { TopicLocation } from "./topic-place.ts";
+import { shardsOfTopic } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
 
 type Step = Omit<BulkTaskStep, "change">;
 

@@ -8,7 +8,7 @@ import { methodInvoker } from "../../engine/operations/operation.ts";
 import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
-import { RowsLockedError } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
 /**

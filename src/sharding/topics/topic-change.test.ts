@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 
 test("a divided topic stays divided in a transaction, unless an event has a key", async (t) => {
   const world = await TopicShards.start(t);

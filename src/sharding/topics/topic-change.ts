@@ -5,10 +5,10 @@
 import { must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { pushToMapList } from "../../base/maps.ts";
-import type { Actor } from "../../engine/auth/change-log.ts";
+import type { Actor } from "../../engine/auth/audit-log.ts";
 import type { PublishReceipt } from "../../engine/events/events-api.ts";
 import { routedEventsScope } from "../../engine/events/events-scope.ts";
-import type { DuplicatePrediction } from "../../engine/events/expected-ids.ts";
+import type { DuplicatePrediction } from "../../engine/events/duplicate-prediction.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { BatchInput } from "../../engine/events/results-api.ts";
 import { applyEventChange } from "../../engine/library/event-change.ts";
@@ -22,8 +22,8 @@ import type { OutboxMessage } from "../../models/events/results/outbox.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { eventsOfPublish } from "./publish-call.ts";
 import type { PublishCall } from "./publish-call.ts";
-import { partitionsOn, shardOfPartition, shardsOfTopic } from "./topic-place.ts";
-import type { TopicLocation } from "./topic-place.ts";
+import { partitionsOn, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
 
 export interface ChangeOptions {
   readonly namespaceId: number;

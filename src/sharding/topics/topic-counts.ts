@@ -4,7 +4,7 @@
  */
 import type { EventCounts } from "../../engine/events/event-counts.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import { sumFields } from "./join-parts.ts";
+import { sumFields } from "./merge-results.ts";
 import { perShardCountNames } from "./routed-events.ts";
 import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";

@@ -4,7 +4,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/common/metrics.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import { whyIndivisible } from "./topic-copies.ts";
+import { whyIndivisible } from "./topic-copier.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
 const REPORT_MS = 1_000;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 
 test("a topic moves with its events, ids and groups, and leaves nothing behind", async (t) => {
   const world = await TopicShards.start(t);

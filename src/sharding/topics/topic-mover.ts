@@ -17,9 +17,9 @@ import { databaseId } from "../../engine/common/database-id.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { BackgroundTasks } from "../links/background-tasks.ts";
 import { runMove } from "../moves/run-move.ts";
-import { isRemoteTopic } from "./shared-places.ts";
-import type { TopicLocations } from "./shared-places.ts";
-import type { TopicAssignment, NewTopic, TopicCopier } from "./topic-copies.ts";
+import { isRemoteTopic } from "./topic-locations.ts";
+import type { TopicLocations } from "./topic-locations.ts";
+import type { TopicAssignment, NewTopic, TopicCopier } from "./topic-copier.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import {
   topicsByShard,
@@ -27,7 +27,7 @@ import {
   partitionsOn,
   locationOfTopic,
   shardsOfTopic,
-} from "./topic-place.ts";
+} from "./topic-location.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
 /** How long an optional move and a required move wait for calls in progress. */

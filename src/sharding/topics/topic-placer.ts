@@ -10,13 +10,13 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
 import type { LoadUnit } from "../placement/next-move.ts";
-import { NewTopicPlacer } from "./new-topics.ts";
-import type { NewTopicPlacerParts } from "./new-topics.ts";
-import type { TopicLocations } from "./shared-places.ts";
+import { NewTopicPlacer } from "./new-topic-placer.ts";
+import type { NewTopicPlacerParts } from "./new-topic-placer.ts";
+import type { TopicLocations } from "./topic-locations.ts";
 import type { TopicLoads } from "./topic-loads.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { partitionShardsOf, partitionsOn, shardsOfTopic } from "./topic-place.ts";
+import { partitionShardsOf, partitionsOn, shardsOfTopic } from "./topic-location.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 import { topicUnits } from "./topic-units.ts";
 

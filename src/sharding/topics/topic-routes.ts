@@ -1,12 +1,12 @@
 /**
  * Synchronizes one process's topic calls with moves and restarts. All processes know the topics'
- * locations (shared-places.ts), so a move only has to hold new calls and wait for the running
+ * locations (topic-locations.ts), so a move only has to hold new calls and wait for the running
  * calls.
  */
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { topicsByShard, shardsOfTopic } from "./topic-place.ts";
-import type { TopicLocation } from "./topic-place.ts";
+import { topicsByShard, shardsOfTopic } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
 
 export type HeldCalls = "publishes" | "all";
 

@@ -1,7 +1,7 @@
 /** A topic as the balancer sees it: one unit on each shard that has partitions of it. */
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { LoadUnit } from "../placement/next-move.ts";
-import { partitionShardsOf, partitionsOn, shardsOfTopic } from "./topic-place.ts";
+import { partitionShardsOf, partitionsOn, shardsOfTopic } from "./topic-location.ts";
 
 export interface BusyTopic {
   /** The number of events per second, which is assumed to be spread evenly over the partitions. */

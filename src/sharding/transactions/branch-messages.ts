@@ -1,7 +1,7 @@
 /** The requests and replies with which a coordinator begins and ends a branch (branch.ts). */
 import type { Key } from "../../base/key.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
-import type { StoredKeyRangeSet } from "../../shard/turns.ts";
+import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { LockRequest } from "./key-locks.ts";
 
 export interface BeginRequest {

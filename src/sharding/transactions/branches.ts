@@ -21,7 +21,7 @@ import {
   reasonProcessDown,
   reasonSlotsMoved,
   abortedError,
-} from "../links/own-shard.ts";
+} from "../links/local-shard.ts";
 
 export interface OperationRequest extends KeyAccess {
   readonly namespace: string;

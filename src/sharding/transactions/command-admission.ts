@@ -17,8 +17,8 @@ import {
   abortToNotRun,
   reasonSlotsMoved,
   abortedError,
-} from "../links/own-shard.ts";
-import type { LocalShard } from "../links/own-shard.ts";
+} from "../links/local-shard.ts";
+import type { LocalShard } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The keys and ordered map entries that a command uses. */
@@ -27,7 +27,9 @@ export interface KeyAccess {
   readonly keys: readonly Key[] | undefined;
   /** Other numbered databases in which the command uses the same keys. */
   readonly databases?: readonly number[];
-  /** The header rows to add to the lock that the transaction already holds. See found-locks.ts. */
+  /**
+   * The header rows to add to the lock that the transaction already holds. See discovered-locks.ts.
+   */
   readonly further?: readonly Key[];
   /** The entries of the namespace's ordered map. */
   readonly entries?: MapEntryKeys | undefined;
@@ -39,7 +41,7 @@ export interface KeyAccess {
 export interface AdmissionHost extends LocalShard {
   /**
    * Fetches keys that are still on their former shards, or returns undefined if there are none. See
-   * mover.ts.
+   * key-mover.ts.
    */
   fetch(namespaceId: number, keys: readonly Key[]): Promise<void> | undefined;
   /** Fetches ordered maps that are still on their former shards. See map-mover.ts. */

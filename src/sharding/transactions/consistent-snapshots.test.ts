@@ -5,8 +5,8 @@ import {
   cursorBatchOf,
   BucketShards,
   retryableWriteFields,
-} from "../../../test/support/spread-buckets.ts";
-import type { PlainDocument } from "../../../test/support/spread-buckets.ts";
+} from "../../../test/support/sharded-buckets.ts";
+import type { PlainDocument } from "../../../test/support/sharded-buckets.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { sleep } from "../../ports/sleep.ts";
 

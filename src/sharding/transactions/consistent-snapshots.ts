@@ -14,12 +14,12 @@ import { must } from "../../base/assert.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { decisionKind, preparedKind } from "../../engine/layout/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
-import { reasonProcessDown, abortedError } from "../links/own-shard.ts";
+import { reasonProcessDown, abortedError } from "../links/local-shard.ts";
 import type { BranchHost } from "./branch.ts";
 import { applyPrepared, TrialRunner } from "./prepared-writes.ts";
 

@@ -14,9 +14,9 @@ import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { StoredKeyRangeSet } from "../../shard/turns.ts";
+import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Branch } from "./branch.ts";
@@ -34,8 +34,8 @@ import {
   abortToNotRun,
   reasonSlotsMoved,
   abortedError,
-} from "../links/own-shard.ts";
-import type { LocalShard } from "../links/own-shard.ts";
+} from "../links/local-shard.ts";
+import type { LocalShard } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import { TrialRunner } from "./prepared-writes.ts";
 

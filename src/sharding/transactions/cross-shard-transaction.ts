@@ -21,11 +21,11 @@ import { shardDownError } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { isInternalError } from "../../shard/operation.ts";
-import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { BeginRequest, ClaimedStamp, CommitResult } from "./branch-messages.ts";
 import type { BranchCalls, Branches } from "./branches.ts";
-import { unknownToAborted, abortedError } from "../links/own-shard.ts";
-import type { LocalShard } from "../links/own-shard.ts";
+import { unknownToAborted, abortedError } from "../links/local-shard.ts";
+import type { LocalShard } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The minimum interval between keep-alive messages to the shards of an active transaction. */

@@ -9,7 +9,7 @@
 import { must } from "../../base/assert.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { LocalShard } from "../links/own-shard.ts";
+import type { LocalShard } from "../links/local-shard.ts";
 import { decisionKind, noBytes, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const SWEEP_MS = 1_000;

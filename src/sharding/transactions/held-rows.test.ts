@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { drainCursor, documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
-import { BucketShards } from "../../../test/support/spread-buckets.ts";
+import { BucketShards } from "../../../test/support/sharded-buckets.ts";
 import type { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";

@@ -10,9 +10,9 @@ import type { CronosError } from "../../base/errors.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
-import { RowsLockedError } from "../../shard/spread.ts";
-import { exclusiveFootprint } from "../../shard/turns.ts";
-import type { TransactionFootprint } from "../../shard/turns.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
+import { exclusiveFootprint } from "../../shard/retry-priorities.ts";
+import type { TransactionFootprint } from "../../shard/retry-priorities.ts";
 import { RowFootprint } from "./row-footprint.ts";
 
 /** The timeout of a claim. It equals the time that a call waits for a shard that is down. */

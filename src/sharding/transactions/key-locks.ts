@@ -11,7 +11,7 @@ import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import type { Operation } from "../../shard/operation.ts";
-import { RowsLockedError } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import { LockNames } from "./lock-names.ts";
 
 export interface LockRequest {

@@ -12,7 +12,7 @@ import type { Key } from "../../base/key.ts";
 import { readKeyU32 } from "../../base/key.ts";
 import { MutationArena } from "../../log/mutation-arena.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
-import { addToBucketTotals, readBucketTotals } from "../../models/documents/figures.ts";
+import { addToBucketTotals, readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { bucketIdOfTotalsKey, bucketTotalsKey } from "../../models/documents/rows.ts";
 import { readJson } from "../../models/events/topics/rows.ts";
 import { addToKeyCounts, decodeKeyCounts } from "../../models/keys/keys.ts";

@@ -11,13 +11,13 @@
 import { assert, must } from "../../base/assert.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
-import type { FinishHandlers } from "../../shard/spread.ts";
+import type { FinishHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CommitDecisions } from "./decisions.ts";
 import type { RowHold } from "./held-rows.ts";
 import type { KeyLock } from "./key-locks.ts";
-import { withoutQuotas } from "../links/own-shard.ts";
-import type { LocalShard } from "../links/own-shard.ts";
+import { withoutQuotas } from "../links/local-shard.ts";
+import type { LocalShard } from "../links/local-shard.ts";
 import {
   applyPrepared,
   encodePrepared,

@@ -6,8 +6,8 @@ import {
   documentsPrefix,
   rowRangeOfPrefix,
 } from "../../models/documents/rows.ts";
-import { KeyRangeSet } from "../../shard/turns.ts";
-import type { TransactionFootprint, StoredKeyRangeSet } from "../../shard/turns.ts";
+import { KeyRangeSet } from "../../shard/retry-priorities.ts";
+import type { TransactionFootprint, StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 
 export const allDocumentRows = rowRangeOfPrefix(documentsPrefix);

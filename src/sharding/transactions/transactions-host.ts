@@ -1,5 +1,5 @@
 /** Connects the parts that one process needs for transactions over several shards. */
-import type { LocalShard } from "../links/own-shard.ts";
+import type { LocalShard } from "../links/local-shard.ts";
 import type { Branch, BranchHost } from "./branch.ts";
 import { Branches } from "./branches.ts";
 import { ConsistentSnapshots } from "./consistent-snapshots.ts";

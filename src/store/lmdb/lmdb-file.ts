@@ -24,7 +24,7 @@ import {
 } from "node:fs";
 import { open } from "node:fs/promises";
 import { CronosError } from "../../base/errors.ts";
-import { missingFileError } from "../../base/incomplete.ts";
+import { missingFileError } from "../../base/missing-file-error.ts";
 import { currentPlatform } from "../../ports/platform.ts";
 import { refersToMissingPage } from "./lmdb-pages.ts";
 

@@ -11,7 +11,7 @@ import { borrowedRow } from "../borrowed-row.ts";
 import { unreadableRow } from "../unreadable-row.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
-import type { PinnedCommit } from "./pin.ts";
+import type { PinnedCommit } from "./pinned-commit.ts";
 import type { RowCodec } from "./row-codec.ts";
 
 interface Span {

@@ -43,7 +43,7 @@ import { syncLastCommit } from "./lmdb-file.ts";
 import { readMapUsage, readStats } from "./lmdb-stats.ts";
 import { LmdbRows, noRows } from "./lmdb-rows.ts";
 import { checkMapCanGrow } from "./map-size.ts";
-import { PinnedCommit } from "./pin.ts";
+import { PinnedCommit } from "./pinned-commit.ts";
 import { ReplacedPages } from "./replaced-pages.ts";
 import type { PinnedPages } from "./replaced-pages.ts";
 import { RowCache } from "./row-cache.ts";

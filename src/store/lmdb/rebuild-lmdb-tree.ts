@@ -20,8 +20,8 @@ import { syncDirectory } from "./lmdb-file.ts";
 import { LmdbRows } from "./lmdb-rows.ts";
 import { readMapUsage } from "./lmdb-stats.ts";
 import { checkMapCanGrow } from "./map-size.ts";
-import { repairRow } from "./mend-row.ts";
-import type { DamagedRow } from "./mend-row.ts";
+import { repairRow } from "./repair-row.ts";
+import type { DamagedRow } from "./repair-row.ts";
 
 /** A slice is committed when it reaches either of these limits. */
 const sliceRowsMax = 10_000;

@@ -13,7 +13,7 @@ import { openEnvironment, readMeta } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { LmdbRows } from "./lmdb-rows.ts";
 import { LmdbTree } from "./lmdb-tree.ts";
-import type { DamagedRow } from "./mend-row.ts";
+import type { DamagedRow } from "./repair-row.ts";
 import { rowChecksumBytes } from "./row-codec.ts";
 
 /** The number of rows to verify before yielding to the event loop. */

@@ -5,7 +5,7 @@
 import { dirname } from "node:path";
 import { CronosError } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";
-import { missingFileError } from "../../base/incomplete.ts";
+import { missingFileError } from "../../base/missing-file-error.ts";
 import type { Disk } from "../../ports/disk.ts";
 
 /**

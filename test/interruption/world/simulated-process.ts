@@ -18,7 +18,7 @@ import { readSettings } from "../../../src/server/config/read-settings.ts";
 import { serverConfig } from "../../../src/server/config/server-config.ts";
 import { listenLazily } from "../../../src/server/listen-lazily.ts";
 import { respServerOptions, listenerStarters } from "../../../src/server/listeners.ts";
-import { startGateway } from "../../../src/server/processes/front.ts";
+import { startGateway } from "../../../src/server/processes/gateway.ts";
 import { serveShard } from "../../../src/server/processes/serve-shard.ts";
 import type { ServedShard, ServeShardOptions } from "../../../src/server/processes/serve-shard.ts";
 import { SharedPorts } from "../../../src/server/processes/shared-ports.ts";

@@ -1,7 +1,7 @@
 /** Helpers for SELECT tests, which run a query and format its result as comparable lines. */
 import assert from "node:assert/strict";
 import { executeSelect } from "../../../src/influxql/execute-select.ts";
-import { unlimitedMemory } from "../../../src/influxql/held-memory.ts";
+import { unlimitedMemory } from "../../../src/influxql/memory-account.ts";
 import { parseQuery } from "../../../src/influxql/parse.ts";
 import type { SelectContext, SelectLimits, Value } from "../../../src/influxql/result.ts";
 import type { SelectData } from "../../../src/influxql/select-data.ts";

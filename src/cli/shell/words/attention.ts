@@ -7,8 +7,8 @@ import type {
   GroupResponse,
   ScheduleResponse,
   TopicResponse,
-} from "../answers.ts";
-import { countWithNoun, sizeText, humanDuration } from "../people-text.ts";
+} from "../responses.ts";
+import { countWithNoun, sizeText, humanDuration } from "../human-readable.ts";
 import { healthText } from "./group-health.ts";
 import { limitRejectionText } from "./limits.ts";
 

@@ -3,7 +3,7 @@
  * events, the user confirms that number, and a task on the server applies the change. The task
  * continues if the shell exits.
  */
-import type { TaskResponse } from "../answers.ts";
+import type { TaskResponse } from "../responses.ts";
 import type { ParsedArguments, BuiltinAction } from "../arguments.ts";
 import { printOutcome, formatOptional } from "../columns.ts";
 import { ServerError, usageError } from "../failures.ts";
@@ -13,7 +13,7 @@ import {
   absoluteAndRelativeTime,
   humanDuration,
   timeText,
-} from "../people-text.ts";
+} from "../human-readable.ts";
 import { CommandContext } from "../session.ts";
 import { pollUntilComplete } from "../waiting.ts";
 import { eventFilterOf } from "./filter.ts";

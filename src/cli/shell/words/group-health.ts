@@ -1,7 +1,7 @@
 /** Describes the health of a consumer group, as table columns and as a short status text. */
-import type { GroupResponse } from "../answers.ts";
+import type { GroupResponse } from "../responses.ts";
 import { ageColumn, countColumn, textColumn, formatOptional } from "../columns.ts";
-import { rateText, humanDuration } from "../people-text.ts";
+import { rateText, humanDuration } from "../human-readable.ts";
 import type { Column } from "../table.ts";
 
 /** A group's recent rates, in events per second. */

@@ -2,12 +2,12 @@
 import type { BlockedKey } from "../../../engine/events/key-order-api.ts";
 import type { Page } from "../../../engine/events/page.ts";
 import type { WebhookInfo } from "../../../engine/webhooks/webhook.ts";
-import type { GroupResponse } from "../answers.ts";
+import type { GroupResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { countColumn, printList, textColumn, formatOptional } from "../columns.ts";
 import { noneIfUnavailable } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
-import { fetchPages } from "../pages-of.ts";
+import { apiPath } from "../shell-http-client.ts";
+import { fetchPages } from "../fetch-pages.ts";
 import type { CommandContext } from "../session.ts";
 import { formatNameValueLines } from "../table.ts";
 

@@ -8,9 +8,9 @@ import type { LimitReport } from "../../../engine/limits/limits.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { countColumn, printList, printOutcome, textColumn } from "../columns.ts";
 import { usageError } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
+import { apiPath } from "../shell-http-client.ts";
 import { limitSubjectKeywords } from "../parameters.ts";
-import { countText, sizeText } from "../people-text.ts";
+import { countText, sizeText } from "../human-readable.ts";
 import type { CommandContext } from "../session.ts";
 import type { Column } from "../table.ts";
 

@@ -1,9 +1,9 @@
 /** Implements the `topics`, `groups` and `schedules` commands. */
-import type { GroupResponse, ScheduleResponse, TopicResponse } from "../answers.ts";
+import type { GroupResponse, ScheduleResponse, TopicResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { ageColumn, countColumn, printList, textColumn, timeColumn } from "../columns.ts";
 import { ServerError } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
+import { apiPath } from "../shell-http-client.ts";
 import type { CommandContext } from "../session.ts";
 import type { Column } from "../table.ts";
 import { groupColumns } from "./group-health.ts";

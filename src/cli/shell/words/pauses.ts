@@ -2,7 +2,7 @@
 import type { ParsedArguments, BuiltinAction } from "../arguments.ts";
 import { printOutcome } from "../columns.ts";
 import { ServerError } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
+import { apiPath } from "../shell-http-client.ts";
 import type { CommandContext } from "../session.ts";
 
 export const pause: BuiltinAction = (run, given) => setPaused(run, given, "pause");

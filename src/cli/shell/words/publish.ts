@@ -6,8 +6,8 @@ import { systemErrorCode } from "../../../base/any-realm.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { printOutcome } from "../columns.ts";
 import { usageError } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
-import { absoluteAndRelativeTime, sizeText } from "../people-text.ts";
+import { apiPath } from "../shell-http-client.ts";
+import { absoluteAndRelativeTime, sizeText } from "../human-readable.ts";
 import type { CommandContext } from "../session.ts";
 import { quoteToken } from "../tokens.ts";
 

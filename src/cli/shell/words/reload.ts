@@ -2,7 +2,7 @@
 import type { ReloadResult } from "../../../protocols/http/server-control.ts";
 import { printOutcome } from "../columns.ts";
 import { ServerError } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
+import { apiPath } from "../shell-http-client.ts";
 import { safeLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
 

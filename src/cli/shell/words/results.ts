@@ -4,9 +4,9 @@ import type { BatchChild, BatchInfo, EventResult } from "../../../engine/events/
 import { isUnfinished } from "../../../models/events/changes/event-state.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { countColumn, printList, textColumn } from "../columns.ts";
-import { apiPath } from "../http-link.ts";
-import { fetchPages } from "../pages-of.ts";
-import { countText } from "../people-text.ts";
+import { apiPath } from "../shell-http-client.ts";
+import { fetchPages } from "../fetch-pages.ts";
+import { countText } from "../human-readable.ts";
 import { safeLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
 import { formatNameValueLines } from "../table.ts";

@@ -1,10 +1,10 @@
 /** Implements the `schedule` command, which creates or replaces a recurring schedule. */
-import type { ScheduleResponse } from "../answers.ts";
+import type { ScheduleResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { printOutcome, formatOptional } from "../columns.ts";
 import { noneIfUnavailable } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
-import { absoluteAndRelativeTime } from "../people-text.ts";
+import { apiPath } from "../shell-http-client.ts";
+import { absoluteAndRelativeTime } from "../human-readable.ts";
 import type { CommandContext } from "../session.ts";
 import { readSchedules } from "./lists.ts";
 import { readPayloadArgument } from "./publish.ts";

@@ -4,7 +4,7 @@ import type {
   DeadLetterErrorResponse,
   EventResponse,
   SearchResponse,
-} from "../answers.ts";
+} from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import {
   countColumn,
@@ -15,9 +15,9 @@ import {
   timeColumn,
 } from "../columns.ts";
 import { usageError } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
+import { apiPath } from "../shell-http-client.ts";
 import type { QueryParameters } from "../../http-client.ts";
-import { countWithNoun } from "../people-text.ts";
+import { countWithNoun } from "../human-readable.ts";
 import type { CommandContext } from "../session.ts";
 import type { Column } from "../table.ts";
 import { pollUntilComplete, countingProgressText } from "../waiting.ts";

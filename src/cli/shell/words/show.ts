@@ -1,7 +1,7 @@
 /** Implements the `show` command, which prints an event's state and history. */
 import type { BatchInfo, EventResult } from "../../../engine/events/results-api.ts";
 import { BATCH_TAG } from "../../../jobs/add-job.ts";
-import type { EventResponse, EventHistoryResponse, SearchResponse } from "../answers.ts";
+import type { EventResponse, EventHistoryResponse, SearchResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import {
   payloadText,
@@ -12,19 +12,19 @@ import {
   timeColumn,
 } from "../columns.ts";
 import { noneIfUnavailable, ServerError, suggestionSuffix } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
+import { apiPath } from "../shell-http-client.ts";
 import {
   countWithNoun,
   isHeldDueTime,
   absoluteAndRelativeTime,
   sizeText,
   timeText,
-} from "../people-text.ts";
+} from "../human-readable.ts";
 import { safeLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
 import { formatNameValueLines } from "../table.ts";
 import type { ShellTimeZone } from "../zone.ts";
-import { historyEntryText } from "./note-text.ts";
+import { historyEntryText } from "./history-entry-text.ts";
 import { batchProgressText } from "./results.ts";
 
 const PAYLOAD_CHARS_MAX = 64 * 1024;

@@ -4,11 +4,11 @@
  */
 import type { LimitReport } from "../../../engine/limits/limits.ts";
 import type { ServerStatus } from "../../../protocols/http/server-control.ts";
-import type { TopicResponse } from "../answers.ts";
+import type { TopicResponse } from "../responses.ts";
 import { printList, tagsText, textColumn, formatOptional } from "../columns.ts";
 import { ServerError } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
-import { countWithNoun, countText, sizeText, humanDuration } from "../people-text.ts";
+import { apiPath } from "../shell-http-client.ts";
+import { countWithNoun, countText, sizeText, humanDuration } from "../human-readable.ts";
 import { safeJson, safeLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
 import { formatNameValueLines, Table } from "../table.ts";

@@ -1,5 +1,5 @@
 /** Implements the commands that list, show, stop, pause and resume bulk administration tasks. */
-import type { TaskResponse } from "../answers.ts";
+import type { TaskResponse } from "../responses.ts";
 import type { ParsedArguments, BuiltinAction } from "../arguments.ts";
 import {
   countColumn,
@@ -9,8 +9,8 @@ import {
   textColumn,
   timeColumn,
 } from "../columns.ts";
-import { apiPath } from "../http-link.ts";
-import { countWithNoun, timeText } from "../people-text.ts";
+import { apiPath } from "../shell-http-client.ts";
+import { countWithNoun, timeText } from "../human-readable.ts";
 import type { CommandContext } from "../session.ts";
 import type { Column } from "../table.ts";
 import type { ShellTimeZone } from "../zone.ts";

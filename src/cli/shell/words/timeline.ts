@@ -1,8 +1,8 @@
 /** Implements the `timeline` command, which prints a histogram of events by due time. */
 import type { ParsedArguments } from "../arguments.ts";
 import { countColumn, printList, timeColumn } from "../columns.ts";
-import { apiPath } from "../http-link.ts";
-import { humanDuration } from "../people-text.ts";
+import { apiPath } from "../shell-http-client.ts";
+import { humanDuration } from "../human-readable.ts";
 import type { CommandContext } from "../session.ts";
 import { pollUntilComplete, countingProgressText } from "../waiting.ts";
 import { timeRangeOf } from "./filter.ts";

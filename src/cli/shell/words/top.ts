@@ -4,11 +4,11 @@
  * on the screen with their age. With piped output, it takes two samples and prints the groups once.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Backlog, GroupResponse, TopicResponse } from "../answers.ts";
+import type { Backlog, GroupResponse, TopicResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { printList } from "../columns.ts";
 import { usageError } from "../failures.ts";
-import { countWithNoun, humanDuration, timeText } from "../people-text.ts";
+import { countWithNoun, humanDuration, timeText } from "../human-readable.ts";
 import type { TextStyle } from "../screen.ts";
 import { CommandContext } from "../session.ts";
 import { Table } from "../table.ts";

@@ -2,18 +2,18 @@
  * Implements the `watch` command, which streams a topic or query until Ctrl-C, even across server
  * restarts.
  */
-import type { EventNoticeResponse, StatementResponse } from "../answers.ts";
+import type { EventNoticeResponse, StatementResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import { textColumn, timeColumn } from "../columns.ts";
-import { ConnectionError } from "../../no-connection.ts";
+import { ConnectionError } from "../../connection-error.ts";
 import { ServerError } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
-import { countWithNoun } from "../people-text.ts";
+import { apiPath } from "../shell-http-client.ts";
+import { countWithNoun } from "../human-readable.ts";
 import { parseJsonWithBigints, SeriesTables } from "../series-tables.ts";
 import type { CommandContext } from "../session.ts";
 import { Table } from "../table.ts";
 import { withReconnect, untilInterrupted } from "../waiting.ts";
-import { historyEntryText } from "./note-text.ts";
+import { historyEntryText } from "./history-entry-text.ts";
 
 interface StreamItem extends StatementResponse {
   readonly token?: string;

@@ -5,7 +5,7 @@ import type {
   WorkflowRunSummary,
   WorkflowStep,
 } from "../../../engine/library/workflows-api.ts";
-import type { WorkflowResponse } from "../answers.ts";
+import type { WorkflowResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import {
   countColumn,
@@ -16,9 +16,9 @@ import {
   timeColumn,
 } from "../columns.ts";
 import { ServerError, usageError } from "../failures.ts";
-import { apiPath } from "../http-link.ts";
-import { fetchPages } from "../pages-of.ts";
-import { absoluteAndRelativeTime, humanDuration, timeText } from "../people-text.ts";
+import { apiPath } from "../shell-http-client.ts";
+import { fetchPages } from "../fetch-pages.ts";
+import { absoluteAndRelativeTime, humanDuration, timeText } from "../human-readable.ts";
 import { safeLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
 import { formatNameValueLines } from "../table.ts";

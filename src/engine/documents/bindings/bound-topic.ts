@@ -16,7 +16,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { ThrottledWarnings } from "../../common/rare-warnings.ts";
+import { ThrottledWarnings } from "../../common/throttled-warnings.ts";
 import { BindingMember } from "../../events/binding-runner.ts";
 import type { BindingMemberOptions } from "../../events/binding-runner.ts";
 import type { CallContext } from "../../sessions/call-context.ts";

@@ -7,7 +7,7 @@ import type { Documents } from "../documents.ts";
 import type { BucketApi, BucketScope } from "./bucket-api.ts";
 import { bucketApi, bucketScope } from "./bucket.ts";
 import type { DocumentSource } from "./document-source.ts";
-import { BucketCallGuard } from "./documents-in-use.ts";
+import { BucketCallGuard } from "./bucket-call-guard.ts";
 import { DocumentsInTransaction, LocalDocuments } from "./local-documents.ts";
 import type { LocalDocumentsParts } from "./local-documents.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ChangeFeed, DocumentCursor, MaybePromise, WatchRequest } from "../documents-api.ts";
-import { expectSync } from "../soon.ts";
+import { expectSync } from "../maybe-promise.ts";
 import type {
   BucketCall,
   BucketCallName,
@@ -14,7 +14,7 @@ import type {
   DocumentSource,
   BucketCursorCall,
 } from "./document-source.ts";
-import type { BucketCallGuard } from "./documents-in-use.ts";
+import type { BucketCallGuard } from "./bucket-call-guard.ts";
 import { encodeChange, openCursor, runBucketCall } from "./run-call.ts";
 import type { BucketCallTarget } from "./run-call.ts";
 

@@ -19,7 +19,7 @@ import type {
   UpdateResult,
 } from "../documents-api.ts";
 import type { Documents } from "../documents.ts";
-import { andThen } from "../soon.ts";
+import { andThen } from "../maybe-promise.ts";
 import { BucketCallArguments } from "./call-arguments.ts";
 import type { BucketCall, BucketCallName, BucketCursorCall } from "./document-source.ts";
 import { searchVectorsCall, withVectorDefaults } from "./vector-call.ts";

@@ -9,7 +9,7 @@ import { vectorOfValue } from "../../../mql/vector-value.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type { BucketRequest, MaybePromise } from "../documents-api.ts";
 import type { Documents } from "../documents.ts";
-import { andThen } from "../soon.ts";
+import { andThen } from "../maybe-promise.ts";
 import type { BucketCallArguments } from "./call-arguments.ts";
 
 const LIMIT = 10;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pointPerHost, SeriesShards } from "../../../../test/support/spread-series.ts";
+import { pointPerHost, SeriesShards } from "../../../../test/support/sharded-series.ts";
 
 const count = "SELECT count(v) FROM m";
 

@@ -1,13 +1,13 @@
 /**
  * The interface to the stored points. The catalog and the index are always local, but the points
- * are either on this shard (own-points.ts) or on several shards (spread-points.ts).
+ * are either on this shard (local-point-store.ts) or on several shards (sharded-point-store.ts).
  */
 import type { Expression } from "../../../influxql/ast.ts";
 import type { FieldInfo, Tags } from "../../../influxql/select-data.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import type { DroppedPoints } from "../../../models/series/points/drop.ts";
+import type { DroppedPoints } from "../../../models/series/points/drop-markers.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { PointViews, IndividualPoints } from "./point-views.ts";
 

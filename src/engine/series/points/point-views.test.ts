@@ -3,14 +3,14 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { selectCases, selectTestData } from "../../../../test/support/influxql/select-cases.ts";
 import { testSelectContext, runQuery } from "../../../../test/support/influxql/select-testing.ts";
-import { SeriesShards } from "../../../../test/support/spread-series.ts";
+import { SeriesShards } from "../../../../test/support/sharded-series.ts";
 import { reportSeedOnFailure, rounds, seeds } from "../../../../test/support/torture.ts";
 import { must } from "../../../base/assert.ts";
 import type { PointShards } from "../../../influxql/point-shards.ts";
 import type { SelectContext } from "../../../influxql/result.ts";
 import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
-import { openSelectSnapshot } from "../state/open-to-select.ts";
+import { openSelectSnapshot } from "../state/select-snapshot.ts";
 import { TagCache } from "../state/stored-select-data.ts";
 
 /**

@@ -2,7 +2,7 @@
 import type { Expression, SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
 import type { NamedGroup, SeriesChunk, Value } from "../../../influxql/result.ts";
 import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
-import { isTopOrBottom } from "../../../influxql/functions/function-facts.ts";
+import { isTopOrBottom } from "../../../influxql/functions/function-traits.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
 import { escapeTag } from "../../../models/series/index/series-tags.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryScope } from "../../../influxql/held-memory.ts";
+import { MemoryScope } from "../../../influxql/memory-account.ts";
 import { QueryMemory } from "./query-memory.ts";
 
 const MB = 1024 * 1024;

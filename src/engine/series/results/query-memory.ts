@@ -3,7 +3,7 @@
  * use. A query that needs more than is left fails, and the others continue.
  */
 import { CronosError } from "../../../base/errors.ts";
-import type { MemoryAccount } from "../../../influxql/held-memory.ts";
+import type { MemoryAccount } from "../../../influxql/memory-account.ts";
 
 const MB = 1024 * 1024;
 

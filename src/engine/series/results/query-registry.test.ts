@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { localQueryCaller } from "./query-asker.ts";
-import type { QueryCaller } from "./query-asker.ts";
+import { localQueryCaller } from "./query-caller.ts";
+import type { QueryCaller } from "./query-caller.ts";
 import { QueryRegistry, QUERY_EVICTION_IDLE_MS } from "./query-registry.ts";
 
 const asked = { text: "SELECT v FROM m", database: "db" };

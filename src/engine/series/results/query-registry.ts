@@ -10,7 +10,7 @@ import { Cancellation } from "../../../base/cancellation.ts";
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { QueryCaller } from "./query-asker.ts";
+import type { QueryCaller } from "./query-caller.ts";
 
 /** The description with which a query is registered. */
 export interface QueryInfo {

@@ -14,7 +14,7 @@ import { MS_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts"
 import { BatchBuilder } from "../../../models/series/lines/batch-builder.ts";
 import type { LineSource } from "../../../models/series/lines/line-source.ts";
 import { LineWriter } from "../../../models/series/lines/line-writer.ts";
-import { normalizeLines } from "../../../models/series/lines/plain-lines.ts";
+import { normalizeLines } from "../../../models/series/lines/normalize-lines.ts";
 import { precisionOf, pointTimeFromMs } from "../../../models/series/catalog/precision.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";

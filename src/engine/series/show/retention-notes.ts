@@ -6,8 +6,8 @@ import { quoteName } from "../../../influxql/quote.ts";
 import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import type { StatementMessage } from "../results/query-result.ts";
-import { databaseOf } from "../state/series-state.ts";
-import type { SeriesStatementContext } from "../state/series-state.ts";
+import { databaseOf } from "../state/statement-context.ts";
+import type { SeriesStatementContext } from "../state/statement-context.ts";
 
 /**
  * Returns a warning for each shortened policy that is still in its grace period. Only ALTER

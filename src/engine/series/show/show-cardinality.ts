@@ -9,8 +9,8 @@ import { withFieldComparisonsFalse } from "../state/match-series.ts";
 import type { ResultSeries } from "../results/query-result.ts";
 import { resultTable } from "../results/query-result.ts";
 import { seriesInRange } from "../state/series-in-range.ts";
-import { databaseOf } from "../state/series-state.ts";
-import type { ShowContext } from "../state/series-state.ts";
+import { databaseOf } from "../state/statement-context.ts";
+import type { ShowContext } from "../state/statement-context.ts";
 import {
   selectedMeasurements,
   hasSeries,

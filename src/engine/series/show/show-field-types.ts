@@ -19,8 +19,8 @@ import {
   databaseOf,
   applyLimitAndOffset,
   measurementsOf,
-} from "../state/series-state.ts";
-import type { ShowContext } from "../state/series-state.ts";
+} from "../state/statement-context.ts";
+import type { ShowContext } from "../state/statement-context.ts";
 import type { ShowResultSteps } from "./show-schema.ts";
 
 const columns = ["fieldKey", "fieldType", "retentionPolicy", "startTime", "endTime"];

@@ -15,7 +15,7 @@ import { intersectIds } from "../../../models/series/index/series-ids.ts";
 import { SeriesKeyWriter, fromBinaryString } from "../../../models/series/index/series-tags.ts";
 import { matchMeasurement } from "../state/match-measurement.ts";
 import { withoutFieldEqualities, mentionsTime, regexTester } from "../state/match-series.ts";
-import { SmallestStrings } from "../results/first-texts.ts";
+import { SmallestStrings } from "../results/smallest-strings.ts";
 import type { ResultSeries } from "../results/query-result.ts";
 import { resultTable } from "../results/query-result.ts";
 import { fieldTypesInSpan, shardGroupsInRange } from "../state/measurement-fields.ts";
@@ -24,8 +24,8 @@ import {
   databaseOf,
   applyLimitAndOffset,
   measurementsOf,
-} from "../state/series-state.ts";
-import type { ShowContext } from "../state/series-state.ts";
+} from "../state/statement-context.ts";
+import type { ShowContext } from "../state/statement-context.ts";
 import { seriesInRange } from "../state/series-in-range.ts";
 import type { Steps } from "../state/steps.ts";
 import { ITEMS_PER_STEP } from "../state/steps.ts";

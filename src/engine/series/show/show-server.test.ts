@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openQueryFixture, testQueryResults } from "../../../../test/support/query-fixture.ts";
 import { productVersion } from "../../../base/product-version.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
-import { serverDiagnostics } from "./server-figures.ts";
+import { serverDiagnostics } from "./server-statistics.ts";
 
 const times = '"start_time","end_time","expiry_time"';
 

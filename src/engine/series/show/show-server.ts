@@ -6,14 +6,14 @@ import { windowExpiryTime } from "../../../models/series/catalog/retention-grace
 import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import { goDuration, shortGoDuration } from "../results/go-duration.ts";
-import type { QueryCaller } from "../results/query-asker.ts";
+import type { QueryCaller } from "../results/query-caller.ts";
 import type { QueryRegistry } from "../results/query-registry.ts";
 import type { Cell, ResultSeries } from "../results/query-result.ts";
 import { resultTable } from "../results/query-result.ts";
-import { databaseOf } from "../state/series-state.ts";
-import type { SeriesStatementContext } from "../state/series-state.ts";
-import type { SeriesTaskReport } from "../results/standing-report.ts";
-import type { SeriesTaskOwnerStatus, SeriesTaskOwners } from "../results/work-users.ts";
+import { databaseOf } from "../state/statement-context.ts";
+import type { SeriesStatementContext } from "../state/statement-context.ts";
+import type { SeriesTaskReport } from "../results/task-report.ts";
+import type { SeriesTaskOwnerStatus, SeriesTaskOwners } from "../results/task-owners.ts";
 import { serverDatabase } from "../state/server-database.ts";
 
 type Tables = readonly ResultSeries[];

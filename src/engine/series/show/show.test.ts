@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { assertSameAsSingleShard, pointPerHost } from "../../../../test/support/spread-series.ts";
+import { assertSameAsSingleShard, pointPerHost } from "../../../../test/support/sharded-series.ts";
 
 test("executeShow() and EXPLAIN ask all shards about points", async (t) => {
   const week = 7 * 86_400;

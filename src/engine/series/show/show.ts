@@ -2,7 +2,7 @@
 import type { Statement } from "../../../influxql/ast.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { QueryRegistry } from "../results/query-registry.ts";
-import type { ShowContext } from "../state/series-state.ts";
+import type { ShowContext } from "../state/statement-context.ts";
 import { showCardinality } from "./show-cardinality.ts";
 import { showFieldTypes } from "./show-field-types.ts";
 import {

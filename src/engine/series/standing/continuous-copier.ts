@@ -9,14 +9,14 @@
  */
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
-import { SerialQueue } from "../../common/in-order.ts";
+import { SerialQueue } from "../../common/serial-queue.ts";
 import { queryStoppedError } from "./continuous-runner.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import type { SeriesFeedPoints } from "../results/series-feed.ts";
-import { LagWarnings } from "../results/standing-report.ts";
-import type { SeriesTaskStatus } from "../results/standing-report.ts";
-import type { SourcePredicate } from "../results/statement-places.ts";
+import { LagWarnings } from "../results/task-report.ts";
+import type { SeriesTaskStatus } from "../results/task-report.ts";
+import type { SourcePredicate } from "../results/statement-sources.ts";
 import type { FeedTaskOptions } from "./feed-consumer.ts";
 import { FeedConsumer } from "./feed-consumer.ts";
 

@@ -19,10 +19,10 @@ import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { DAY_NS, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
-import { readsOwnResults } from "./copy-circles.ts";
+import { readsOwnResults } from "./query-cycles.ts";
 import { computeContinuousWindows } from "./continuous-run.ts";
 import type { ContinuousQueryParts } from "./continuous-parts.ts";
-import type { LatePointFilter } from "./late-groups.ts";
+import type { LatePointFilter } from "./late-windows.ts";
 import { parseTargetRejection } from "./rejection.ts";
 import type { TargetRejection } from "./rejection.ts";
 import { fieldsRead } from "./statement-fields.ts";
@@ -31,8 +31,8 @@ import {
   sourcesRetainedFrom,
   measurementsIn,
   sourcePredicateOf,
-} from "../results/statement-places.ts";
-import type { SourcePredicate, StatementDefaults } from "../results/statement-places.ts";
+} from "../results/statement-sources.ts";
+import type { SourcePredicate, StatementDefaults } from "../results/statement-sources.ts";
 
 /** The executable form of a continuous query with GROUP BY time. */
 export interface ContinuousPlan extends LatePointFilter {

@@ -7,10 +7,10 @@ import type { ErrorKind } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
-import { SerialQueue } from "../../common/in-order.ts";
+import { SerialQueue } from "../../common/serial-queue.ts";
 import type { ContinuousPlan } from "./continuous-plan.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
-import type { LagWarnings } from "../results/standing-report.ts";
+import type { LagWarnings } from "../results/task-report.ts";
 import type { FeedTaskOptions } from "./feed-consumer.ts";
 
 export interface ContinuousRunnerOptions extends FeedTaskOptions<StoredContinuousQuery> {

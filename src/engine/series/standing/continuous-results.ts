@@ -23,11 +23,11 @@ import {
   lateSpans,
   readSpans,
   storedSpans,
-} from "./late-groups.ts";
-import { PendingRetractions } from "./late-removals.ts";
-import { LatePointWatcher } from "./late-watch.ts";
+} from "./late-windows.ts";
+import { PendingRetractions } from "./pending-retractions.ts";
+import { LatePointWatcher } from "./late-point-watcher.ts";
 import type { TargetRejection } from "./rejection.ts";
-import { RejectedWindows } from "./rejected-groups.ts";
+import { RejectedWindows } from "./rejected-windows.ts";
 import { continuousQueryKey } from "./continuous-query-set.ts";
 import type {
   ContinuousQueryId,

@@ -16,11 +16,11 @@ import { maxWindowLengthNs, windowOf } from "../../../influxql/select/compile/wi
 import type { TimeInterval, TimeWindow } from "../../../influxql/select/compile/windows.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { windowResultWriter } from "./group-writer.ts";
-import type { WindowResultSource, ContinuousRunParts } from "./group-writer.ts";
+import { windowResultWriter } from "./window-result-writer.ts";
+import type { WindowResultSource, ContinuousRunParts } from "./window-result-writer.ts";
 import { sourceFieldPredicate } from "./statement-fields.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
-import { withoutFieldConditions } from "./widened.ts";
+import { withoutFieldConditions } from "./unfiltered-statements.ts";
 
 const RING_GROWTH = 4n;
 const RING_WINDOWS_MAX = 16_384n;

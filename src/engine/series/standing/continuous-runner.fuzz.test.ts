@@ -11,7 +11,7 @@ import { nextTick } from "../../../../test/support/test-shard.ts";
 import { must } from "../../../base/assert.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { Engine } from "../../engine.ts";
-import { localQueryCaller } from "../results/query-asker.ts";
+import { localQueryCaller } from "../results/query-caller.ts";
 
 const GROUP_MS = 10_000;
 const HOUR_MS = 3_600_000;

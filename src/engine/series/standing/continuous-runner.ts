@@ -20,8 +20,8 @@ import { alignToWindows, nextRun, spanOfRun, spanSinceLastRun } from "./continuo
 import type { ContinuousPlan } from "./continuous-plan.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
-import { LagWarnings } from "../results/standing-report.ts";
-import type { SeriesTaskStatus } from "../results/standing-report.ts";
+import { LagWarnings } from "../results/task-report.ts";
+import type { SeriesTaskStatus } from "../results/task-report.ts";
 import { continuousQueryKey, ContinuousQuerySet } from "./continuous-query-set.ts";
 import type { ContinuousQueryId, ContinuousRunnerOptions } from "./continuous-query-set.ts";
 import { ContinuousResults, RETRY_MS, WINDOWS_PER_RUN_MAX } from "./continuous-results.ts";

@@ -12,11 +12,11 @@ import { parseTargetRejection } from "./rejection.ts";
 import { StaleCopyCandidates } from "./stale-copies.ts";
 import { sourceFieldPredicate } from "./statement-fields.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
-import { withoutFieldConditions } from "./widened.ts";
+import { withoutFieldConditions } from "./unfiltered-statements.ts";
 import { writeSelectInto } from "../results/into.ts";
 import type { SeriesFeedPoints } from "../results/series-feed.ts";
-import { sourcePredicateOf } from "../results/statement-places.ts";
-import type { StatementDefaults } from "../results/statement-places.ts";
+import { sourcePredicateOf } from "../results/statement-sources.ts";
+import type { StatementDefaults } from "../results/statement-sources.ts";
 
 /** The time span that one step of a backfill copies. Other work runs between the steps. */
 const PAST_SPAN_NS = 7n * 86_400_000_000_000n;

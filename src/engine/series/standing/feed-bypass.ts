@@ -11,7 +11,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { bypassKey } from "../../layout/rows.ts";
-import { STREAM_RESUME_MS } from "./resume-hold.ts";
+import { STREAM_RESUME_MS } from "./stream-log-retention.ts";
 
 /**
  * The stored state. `until` is the record at which bypassing ended, and is absent while it

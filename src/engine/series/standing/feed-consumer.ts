@@ -7,10 +7,10 @@ import { logIndex } from "../../../base/ids.ts";
 import type { NamedDefinition, Definitions } from "../../../models/series/catalog/definitions.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { BatchingFeedReader } from "../results/gathered-feed.ts";
+import { BatchingFeedReader } from "../results/batching-feed-reader.ts";
 import type { SeriesFeed } from "../results/series-feed.ts";
-import type { FormatDefinitionName, SeriesTaskStatus } from "../results/standing-report.ts";
-import type { SourcePredicate } from "../results/statement-places.ts";
+import type { FormatDefinitionName, SeriesTaskStatus } from "../results/task-report.ts";
+import type { SourcePredicate } from "../results/statement-sources.ts";
 
 const POSITION_MS = 1000;
 

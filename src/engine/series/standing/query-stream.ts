@@ -18,7 +18,7 @@ import { MS_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts"
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import type { WindowFiller } from "./filled-windows.ts";
+import type { WindowFiller } from "./window-filler.ts";
 import type { SeriesFeedItem, SeriesFeedPoints, SeriesFeed } from "../results/series-feed.ts";
 
 /** How long late points are collected before their window is sent again. */

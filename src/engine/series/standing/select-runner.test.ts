@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
-import { unlimitedMemory } from "../../../influxql/held-memory.ts";
+import { unlimitedMemory } from "../../../influxql/memory-account.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";

@@ -5,12 +5,12 @@
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import { executeSelect } from "../../../influxql/execute-select.ts";
-import { planWithoutRunning } from "../../../influxql/plan-alone.ts";
-import { listGroups, findAffectedWindows } from "../../../influxql/survey-select.ts";
-import type { AffectedWindows } from "../../../influxql/survey-select.ts";
-import { findLikelyMistakes } from "../../../influxql/warn-of-mistakes.ts";
+import { planWithoutRunning } from "../../../influxql/plan-without-running.ts";
+import { listGroups, findAffectedWindows } from "../../../influxql/analyze-select.ts";
+import type { AffectedWindows } from "../../../influxql/analyze-select.ts";
+import { findLikelyMistakes } from "../../../influxql/likely-mistakes.ts";
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
-import type { MemoryAccount } from "../../../influxql/held-memory.ts";
+import type { MemoryAccount } from "../../../influxql/memory-account.ts";
 import type {
   NamedGroup,
   SeamlessSpan,
@@ -33,9 +33,9 @@ import type { Snapshot } from "../../../store/base-tree.ts";
 import { BatchSelectData } from "../state/batch-select-data.ts";
 import { affectedMeasurements } from "../results/series-feed.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import type { SourcePredicate, StatementDefaults } from "../results/statement-places.ts";
-import { openSelectSnapshot, openLocalSelectData } from "../state/open-to-select.ts";
-import type { SelectSnapshot } from "../state/open-to-select.ts";
+import type { SourcePredicate, StatementDefaults } from "../results/statement-sources.ts";
+import { openSelectSnapshot, openLocalSelectData } from "../state/select-snapshot.ts";
+import type { SelectSnapshot } from "../state/select-snapshot.ts";
 import { StoredSelectData, TagCache } from "../state/stored-select-data.ts";
 import { splitAtTypeChanges, restrictDataToSpan } from "../state/type-spans.ts";
 import type { UniformTypeSpan } from "../state/type-spans.ts";

@@ -18,21 +18,21 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
-import { withoutRowFilters, pointCountStatement, WindowFiller } from "./filled-windows.ts";
+import { withoutRowFilters, pointCountStatement, WindowFiller } from "./window-filler.ts";
 import { streamQuery } from "./query-stream.ts";
 import type { StreamItem, StreamSource, StreamToken, StreamWindow } from "./query-stream.ts";
-import { StreamLogRetention } from "./resume-hold.ts";
+import { StreamLogRetention } from "./stream-log-retention.ts";
 import type { SelectRunner } from "./select-runner.ts";
 import type { SeriesFeed } from "../results/series-feed.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
-import { LagWarnings } from "../results/standing-report.ts";
-import type { SeriesTaskReport } from "../results/standing-report.ts";
+import { LagWarnings } from "../results/task-report.ts";
+import type { SeriesTaskReport } from "../results/task-report.ts";
 import {
   sourcesRetainedFrom,
   policyIdsOf,
   sourcePredicateOf,
-} from "../results/statement-places.ts";
-import type { StatementDefaults } from "../results/statement-places.ts";
+} from "../results/statement-sources.ts";
+import type { StatementDefaults } from "../results/statement-sources.ts";
 import { parseStreamStatement } from "./stream-statement.ts";
 import type { StreamStatement } from "./stream-statement.ts";
 

@@ -16,7 +16,7 @@ import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
 import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
 import { windowOf } from "../../../influxql/select/compile/windows.ts";
 import { targetMeasurementName, writeSelectInto } from "../results/into.ts";
-import type { StatementDefaults } from "../results/statement-places.ts";
+import type { StatementDefaults } from "../results/statement-sources.ts";
 import type { ContinuousQueryParts } from "./continuous-parts.ts";
 import { spanAround } from "./continuous-schedule.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";

@@ -13,7 +13,7 @@ import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
 import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
 import { measurementNamed, selectAll } from "../../../influxql/select-all.ts";
 import { linesForTarget, targetMeasurementName, tagsOfRow } from "../results/into.ts";
-import type { StatementDefaults } from "../results/statement-places.ts";
+import type { StatementDefaults } from "../results/statement-sources.ts";
 import type { ContinuousQueryParts, TaggedTimestamps } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";

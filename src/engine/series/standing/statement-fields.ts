@@ -2,8 +2,8 @@
 import type { Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
 import { anyExpression, childExpressions } from "../../../influxql/walk.ts";
-import { measurementsIn } from "../results/statement-places.ts";
-import type { StatementDefaults } from "../results/statement-places.ts";
+import { measurementsIn } from "../results/statement-sources.ts";
+import type { StatementDefaults } from "../results/statement-sources.ts";
 import type { ContinuousQueryParts } from "./continuous-parts.ts";
 
 interface SchemaContext {

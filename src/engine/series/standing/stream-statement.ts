@@ -1,6 +1,6 @@
 /** Parses a streaming query. Errors name what a stream cannot do, and what to use instead. */
 import type { Call, Expression, SelectStatement } from "../../../influxql/ast.ts";
-import { functionTraitsOf } from "../../../influxql/functions/function-facts.ts";
+import { functionTraitsOf } from "../../../influxql/functions/function-traits.ts";
 import { isMathFunction } from "../../../influxql/functions/math.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { QueryParameters } from "../../../influxql/bind-parameters.ts";

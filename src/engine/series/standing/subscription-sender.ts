@@ -18,7 +18,7 @@ import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { backoffMs } from "../../../ports/backoff.ts";
 import type { Random } from "../../../ports/random.ts";
 import { BindingRunner } from "../../events/binding-runner.ts";
-import type { SeriesTaskStatus } from "../results/standing-report.ts";
+import type { SeriesTaskStatus } from "../results/task-report.ts";
 import { chunkToLineProtocol } from "../results/line-format.ts";
 import type { StoredSubscription } from "../state/definition-contents.ts";
 import type { FeedTaskOptions } from "./feed-consumer.ts";

@@ -3,7 +3,7 @@
  * previous window.
  */
 import type { Call, Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
-import { functionTraitsOf } from "../../../influxql/functions/function-facts.ts";
+import { functionTraitsOf } from "../../../influxql/functions/function-traits.ts";
 import { isMathFunction } from "../../../influxql/functions/math.ts";
 import { childExpressions } from "../../../influxql/walk.ts";
 

@@ -5,7 +5,7 @@ import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { ShardGroupCache } from "../../../models/series/catalog/shard-groups.ts";
 import { LOOKUP_BYTES_MAX } from "./lookup-cache.ts";
-import { openLocalSelectData } from "./open-to-select.ts";
+import { openLocalSelectData } from "./select-snapshot.ts";
 import { TagCache } from "./stored-select-data.ts";
 
 test("LookupCache gives the results of uncached queries after every change", async (t) => {

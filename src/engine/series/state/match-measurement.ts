@@ -7,7 +7,7 @@ import type { BinaryExpression, Expression } from "../../../influxql/ast.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import { matchSeriesInSteps, tagValueMatcher } from "./match-series.ts";
-import type { SeriesStatementContext } from "./series-state.ts";
+import type { SeriesStatementContext } from "./statement-context.ts";
 import type { Steps } from "./steps.ts";
 import { ITEMS_PER_STEP } from "./steps.ts";
 

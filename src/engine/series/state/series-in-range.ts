@@ -9,7 +9,7 @@ import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { matchSeriesInSteps } from "./match-series.ts";
 import { callOwningShards } from "../points/point-views.ts";
-import type { ShowContext } from "./series-state.ts";
+import type { ShowContext } from "./statement-context.ts";
 import type { Steps } from "./steps.ts";
 
 /** Returns the ids of the matching series in ascending order. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pointPerHost, SeriesShards } from "../../../../test/support/spread-series.ts";
+import { pointPerHost, SeriesShards } from "../../../../test/support/sharded-series.ts";
 
 test("openSeriesModels() keeps points in its own storage while there is one shard", async (t) => {
   const series = await SeriesShards.start(t, { count: 2, spread: 1 });

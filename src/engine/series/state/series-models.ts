@@ -9,14 +9,14 @@ import { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import type { SeriesStorageOptions } from "../../../models/series/points/storage.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { ShardedPointStore } from "../points/spread-points.ts";
+import { ShardedPointStore } from "../points/sharded-point-store.ts";
 import type {
   StoredApiKey,
   StoredSeriesBinding,
   StoredContinuousQuery,
   StoredSubscription,
 } from "./definition-contents.ts";
-import { LocalPointStore } from "../points/own-points.ts";
+import { LocalPointStore } from "../points/local-point-store.ts";
 import type { PointStore } from "../points/point-store.ts";
 
 export interface SeriesModels {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
-import { unlimitedMemory } from "../../../influxql/held-memory.ts";
+import { unlimitedMemory } from "../../../influxql/memory-account.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SelectRunner } from "../standing/select-runner.ts";

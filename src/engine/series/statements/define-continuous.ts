@@ -12,7 +12,7 @@ import {
   seriesError,
 } from "../../../models/series/catalog/series-error.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { readsOwnResults } from "../standing/copy-circles.ts";
+import { readsOwnResults } from "../standing/query-cycles.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { clauseRequiringGroupByTime } from "../standing/stream-statement.ts";
 

@@ -12,8 +12,8 @@ import { matchSeries, mentionsTime } from "../state/match-series.ts";
 import { fieldsInSpan, shardGroupsInRange } from "../state/measurement-fields.ts";
 import type { PolicyTimeRange } from "../state/measurement-fields.ts";
 import type { FieldCondition } from "../points/point-store.ts";
-import { measurementsOf } from "../state/series-state.ts";
-import type { SeriesStatementContext } from "../state/series-state.ts";
+import { measurementsOf } from "../state/statement-context.ts";
+import type { SeriesStatementContext } from "../state/statement-context.ts";
 import { removeEmptySeries } from "./empty-series.ts";
 
 /** Returns true if a DELETE selects individual points rather than whole series. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openQueryFixture, testQueryResults } from "../../../../test/support/query-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { beginMeasurementChange, measurementsWithPendingChanges } from "./pending-changes.ts";
-import { RETENTION_FIRST_CHECK_MS, RetentionEnforcer } from "./retention-keeper.ts";
+import { RETENTION_FIRST_CHECK_MS, RetentionEnforcer } from "./retention-enforcer.ts";
 import { until } from "../../../../test/support/until.ts";
 
 const lines = "m,h=a v=1,w=1i 1\nm,h=a w=2i 2\nm,h=b v=3 1\nm,h=b v=4 3\nm,h=c w=5i 1";

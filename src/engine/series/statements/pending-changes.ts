@@ -1,7 +1,7 @@
 /**
  * DROP FIELD and RENAME TAG … VALUE rewrite the points of a measurement. The statement records the
  * change in the catalog. The work follows in bounded, idempotent steps, and resumes after a restart
- * (retention-keeper.ts).
+ * (retention-enforcer.ts).
  *
  *   drop field     hidden at once ─▶ blocks are rewritten ─▶ empty series are removed
  *   rename value   writes go to the new series ─▶ points are copied ─▶ old series are dropped

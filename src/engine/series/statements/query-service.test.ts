@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
-import { localQueryCaller } from "../results/query-asker.ts";
+import { localQueryCaller } from "../results/query-caller.ts";
 import { QUERY_EVICTION_IDLE_MS } from "../results/query-registry.ts";
 import type { QueryEvent } from "../results/query-result.ts";
 import type { QueryService } from "./query-service.ts";

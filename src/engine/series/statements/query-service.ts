@@ -11,8 +11,8 @@ import { toCronosError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import type { Statement, StatementOf } from "../../../influxql/ast.ts";
 import { printStatement, redactedQueryText } from "../../../influxql/print-statement.ts";
-import { MemoryScope } from "../../../influxql/held-memory.ts";
-import type { MemoryAccount } from "../../../influxql/held-memory.ts";
+import { MemoryScope } from "../../../influxql/memory-account.ts";
+import type { MemoryAccount } from "../../../influxql/memory-account.ts";
 import { databasesOf } from "../access/series-privileges.ts";
 import type { QueryLimits } from "../../common/settings.ts";
 import { executeDdl, isDdlStatement, waitsForMeasurementChange } from "./define.ts";
@@ -24,16 +24,16 @@ import {
   executeAccessStatement,
   auditAccessStatement,
 } from "./user-statements.ts";
-import { localQueryCaller } from "../results/query-asker.ts";
+import { localQueryCaller } from "../results/query-caller.ts";
 import type { QueryMemory } from "../results/query-memory.ts";
 import { QueryRegistry } from "../results/query-registry.ts";
 import type { RunningQuery } from "../results/query-registry.ts";
-import { QueryScheduler } from "../results/query-turns.ts";
+import { QueryScheduler } from "../results/query-scheduler.ts";
 import type { StatementMessage, QueryEvent, ResultSeries } from "../results/query-result.ts";
 import { dropShard } from "./drop-window.ts";
 import { isSeriesRemoval, executeSeriesRemoval } from "./remove.ts";
-import { mayBreakContinuousQueries } from "./warn-of-names.ts";
-import type { SeriesStatementContext, ShowContext } from "../state/series-state.ts";
+import { mayBreakContinuousQueries } from "./continuous-query-warnings.ts";
+import type { SeriesStatementContext, ShowContext } from "../state/statement-context.ts";
 import { retentionWarnings } from "../show/retention-notes.ts";
 import { executeShow } from "../show/show.ts";
 import type { SeriesTaskStatusSource, StatsModule } from "../show/show-server.ts";

@@ -14,8 +14,8 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { matchSeriesInSteps, mentionsTime } from "../state/match-series.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { measurementsOf } from "../state/series-state.ts";
-import type { SeriesStatementContext } from "../state/series-state.ts";
+import { measurementsOf } from "../state/statement-context.ts";
+import type { SeriesStatementContext } from "../state/statement-context.ts";
 import type { Steps } from "../state/steps.ts";
 import { mentionsField } from "./delete-points.ts";
 

@@ -1,10 +1,10 @@
 /** An InfluxQL request, and the state of one of its statements while that statement runs. */
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { Statement } from "../../../influxql/ast.ts";
-import type { MemoryAccount } from "../../../influxql/held-memory.ts";
+import type { MemoryAccount } from "../../../influxql/memory-account.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { QueryCaller } from "../results/query-asker.ts";
+import type { QueryCaller } from "../results/query-caller.ts";
 import type { RunningQuery } from "../results/query-registry.ts";
 import type { StatementMessage } from "../results/query-result.ts";
 

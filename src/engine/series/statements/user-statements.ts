@@ -2,11 +2,11 @@
 import type { Statement, StatementOf } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
-import type { AuditLog } from "../../auth/change-log.ts";
+import type { AuditLog } from "../../auth/audit-log.ts";
 import { toBinaryString } from "../../auth/binary.ts";
 import type { SeriesApiKeys } from "../access/series-keys.ts";
 import type { SeriesUsers } from "../access/series-users.ts";
-import type { QueryCaller } from "../results/query-asker.ts";
+import type { QueryCaller } from "../results/query-caller.ts";
 import type { ResultSeries } from "../results/query-result.ts";
 import { resultTable } from "../results/query-result.ts";
 

@@ -1,7 +1,7 @@
 /** Validates function arguments, with the messages and the order of checks of InfluxDB 1.x. */
 import type { Call, Expression } from "../../ast.ts";
 import { formatDuration } from "../../duration.ts";
-import { functionTraitsOf, functionNames } from "../../functions/function-facts.ts";
+import { functionTraitsOf, functionNames } from "../../functions/function-traits.ts";
 import { isIndicator } from "../../functions/technical-analysis.ts";
 import { printExpression } from "../../print-expression.ts";
 import { QueryError } from "./query-error.ts";

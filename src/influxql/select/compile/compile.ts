@@ -4,7 +4,7 @@
  * are those of 1.x. Subqueries are compiled too: they inherit bounds, direction and interval.
  */
 import type { Call, Expression, Field, SelectStatement } from "../../ast.ts";
-import { isTopOrBottom } from "../../functions/function-facts.ts";
+import { isTopOrBottom } from "../../functions/function-traits.ts";
 import { isMathFunction, mathArity } from "../../functions/math.ts";
 import { printExpression } from "../../print-expression.ts";
 import type { SelectContext } from "../../result.ts";

@@ -1,7 +1,7 @@
 /** Infers the types of expressions, and reports type errors with the messages of InfluxDB 1.x. */
 import type { BinaryExpression, Call, Expression, Reference } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { functionTraitsOf } from "../../functions/function-facts.ts";
+import { functionTraitsOf } from "../../functions/function-traits.ts";
 import { isMathFunction, preservesIntegerType } from "../../functions/math.ts";
 import { printExpression } from "../../print-expression.ts";
 import { QueryError } from "./query-error.ts";

@@ -4,7 +4,7 @@
  */
 import type { Call, Reference } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { functionTraitsOf, isTopOrBottom } from "../../functions/function-facts.ts";
+import { functionTraitsOf, isTopOrBottom } from "../../functions/function-traits.ts";
 import type { SelectPlan } from "./plan.ts";
 import { nativeType } from "./plan.ts";
 import { QueryError } from "../compile/query-error.ts";

@@ -2,8 +2,8 @@
 import { compareKeys } from "../../../base/key.ts";
 import type { SelectStatement } from "../../ast.ts";
 import { stableSortIndexes } from "../../functions/paused-sort.ts";
-import { MemoryScope } from "../../held-memory.ts";
-import type { MemoryAccount } from "../../held-memory.ts";
+import { MemoryScope } from "../../memory-account.ts";
+import type { MemoryAccount } from "../../memory-account.ts";
 import type { ResultGroup } from "./groups.ts";
 import type { List } from "./list.ts";
 import { selectByIndexes } from "./list.ts";

@@ -9,7 +9,7 @@ import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import type { ColumnType } from "../../column-type.ts";
-import type { MemoryAccount } from "../../held-memory.ts";
+import type { MemoryAccount } from "../../memory-account.ts";
 import type { Value } from "../../result.ts";
 import type { PointStream } from "./groups.ts";
 import type { List } from "./list.ts";

@@ -5,7 +5,7 @@
  */
 import { compareKeys } from "../../../base/key.ts";
 import type { Call, Expression, Field, Reference, Source } from "../../ast.ts";
-import { isTopOrBottom } from "../../functions/function-facts.ts";
+import { isTopOrBottom } from "../../functions/function-traits.ts";
 import { histogramBinColumn } from "../../functions/histogram.ts";
 import { isMathFunction } from "../../functions/math.ts";
 import type { SelectContext } from "../../result.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { unlimitedMemory } from "../../held-memory.ts";
+import { unlimitedMemory } from "../../memory-account.ts";
 import { runWithoutPausing } from "./pacer.ts";
 import { TagTable } from "./tag-table.ts";
 

@@ -5,7 +5,7 @@
  */
 import { compareKeys } from "../../../base/key.ts";
 import { stableSortIndexes } from "../../functions/paused-sort.ts";
-import type { MemoryAccount } from "../../held-memory.ts";
+import type { MemoryAccount } from "../../memory-account.ts";
 import type { Tags } from "../../select-data.ts";
 import type { PausableWork } from "./pacer.ts";
 

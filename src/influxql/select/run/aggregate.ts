@@ -7,8 +7,8 @@
  * If a transformation needs the window before the first one, its leaf starts reading earlier.
  */
 import type { Call, Fill } from "../../ast.ts";
-import { functionTraitsOf, isTopOrBottom } from "../../functions/function-facts.ts";
-import type { MemoryAccount } from "../../held-memory.ts";
+import { functionTraitsOf, isTopOrBottom } from "../../functions/function-traits.ts";
+import type { MemoryAccount } from "../../memory-account.ts";
 import { TimeBuckets } from "./buckets.ts";
 import type { CallSeries } from "./call-series.ts";
 import { emptySeries, fillValues, transformSeries } from "./call-series.ts";

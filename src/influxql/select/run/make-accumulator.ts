@@ -22,7 +22,7 @@ import {
   SumAccumulator,
   makeTimeComparator,
 } from "./accumulators.ts";
-import type { MemoryAccount } from "../../held-memory.ts";
+import type { MemoryAccount } from "../../memory-account.ts";
 import type { PushedDownCall } from "../../point-shards.ts";
 import { HistogramAccumulator } from "./histogram-accumulator.ts";
 import type { PausableWork } from "../plan/pacer.ts";

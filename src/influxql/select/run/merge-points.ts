@@ -5,8 +5,8 @@
 import { must } from "../../../base/assert.ts";
 import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import type { EmitPoint } from "../../functions/point-function.ts";
-import { MemoryScope } from "../../held-memory.ts";
-import type { MemoryAccount } from "../../held-memory.ts";
+import { MemoryScope } from "../../memory-account.ts";
+import type { MemoryAccount } from "../../memory-account.ts";
 import type { PointStream } from "../plan/groups.ts";
 import type { List } from "../plan/list.ts";
 import { indexesInStorageOrder } from "../plan/list.ts";

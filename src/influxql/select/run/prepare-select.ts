@@ -16,7 +16,7 @@ import { QueryError } from "../compile/query-error.ts";
 import type { RowSource } from "../plan/row-source.ts";
 import type { RunSettings } from "./run-select.ts";
 import { SelectRun } from "./run-select.ts";
-import { emitPlanWarnings } from "../plan/warn-of-plan.ts";
+import { emitPlanWarnings } from "../plan/plan-warnings.ts";
 import { SubquerySource } from "./subquery-source.ts";
 
 /** Prepares a SELECT for execution. `dimensions` are the GROUP BY tags of the enclosing query. */

@@ -3,7 +3,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { SeriesView } from "../../../models/series/columns/series-scan.ts";
-import type { MemoryAccount } from "../../held-memory.ts";
+import type { MemoryAccount } from "../../memory-account.ts";
 import type {
   RequestedSeries,
   FoldRequest,
@@ -23,7 +23,7 @@ import { foldPoints } from "./fold-points.ts";
 import type { SlotAccumulator } from "./fold-points.ts";
 import { makeAccumulator } from "./make-accumulator.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
-import { serializePoints } from "./sent-points.ts";
+import { serializePoints } from "./serialize-points.ts";
 
 export interface ShardReadContext {
   readonly view: SeriesView;

@@ -1,7 +1,7 @@
 /** Applies HAVING, ORDER BY a column, OFFSET and LIMIT to the rows of one series. */
 import type { Call, Reference } from "../../ast.ts";
-import { MemoryScope } from "../../held-memory.ts";
-import type { MemoryAccount } from "../../held-memory.ts";
+import { MemoryScope } from "../../memory-account.ts";
+import type { MemoryAccount } from "../../memory-account.ts";
 import type { Value } from "../../result.ts";
 import type { CompiledExpression } from "../plan/evaluate.ts";
 import { compileExpression } from "../plan/evaluate.ts";

@@ -6,7 +6,7 @@ import { compareKeys } from "../../../base/key.ts";
 import type { Call, SelectStatement } from "../../ast.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { stableSortIndexes } from "../../functions/paused-sort.ts";
-import { functionTraitsOf, isTopOrBottom } from "../../functions/function-facts.ts";
+import { functionTraitsOf, isTopOrBottom } from "../../functions/function-traits.ts";
 import type { SelectContext, Value } from "../../result.ts";
 import type { AggregateSettings } from "./aggregate.ts";
 import { Aggregation } from "./aggregate.ts";
@@ -30,7 +30,7 @@ import type { TimeBounds } from "../compile/time-bounds.ts";
 import { inferExpressionType } from "../compile/types.ts";
 import { windowOf } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";
-import { ShardedGroups } from "./spread-groups.ts";
+import { ShardedGroups } from "./sharded-groups.ts";
 
 export type Rows = readonly (readonly Value[])[];
 

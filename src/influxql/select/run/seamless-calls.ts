@@ -5,8 +5,8 @@
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Call } from "../../ast.ts";
-import { functionTraitsOf } from "../../functions/function-facts.ts";
-import { lookbackOf } from "../../functions/function-memory.ts";
+import { functionTraitsOf } from "../../functions/function-traits.ts";
+import { lookbackOf } from "../../functions/function-lookback.ts";
 import type { PointFunction } from "../../functions/point-function.ts";
 import type { Value } from "../../result.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";

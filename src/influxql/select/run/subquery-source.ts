@@ -6,7 +6,7 @@ import type { Column } from "../../../models/series/columns/column.ts";
 import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import { HOUR_NS_BIG, windowStartOf } from "../../../models/series/catalog/series-time.ts";
-import { functionTraitsOf } from "../../functions/function-facts.ts";
+import { functionTraitsOf } from "../../functions/function-traits.ts";
 import type { Value } from "../../result.ts";
 import type { SourceColumns } from "../plan/expand.ts";
 import { higherPrecedenceType } from "../compile/types.ts";

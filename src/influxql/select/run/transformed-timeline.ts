@@ -1,5 +1,5 @@
 /** Builds the timeline (timeline.ts) of a point function such as difference() or integral(). */
-import type { FunctionLookback } from "../../functions/function-memory.ts";
+import type { FunctionLookback } from "../../functions/function-lookback.ts";
 import type { EmitPoint, PointFunction } from "../../functions/point-function.ts";
 import { restartPeriodOf } from "../../seams.ts";
 import { windowOf } from "../compile/windows.ts";

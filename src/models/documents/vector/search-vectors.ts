@@ -20,7 +20,7 @@ import type { Steps, Pausable } from "../../../mql/steps.ts";
 import { decodeFloat32s } from "../../../mql/vector-value.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { documentAt, idKeyOf } from "../bucket-writer.ts";
-import { readBucketTotals } from "../figures.ts";
+import { readBucketTotals } from "../bucket-totals.ts";
 import { executeReadPlan, fetchIfMatching, idKeysOf } from "../plan/scan.ts";
 import type { ReadPlan, Scan } from "../plan/scan.ts";
 import type { CandidateSource } from "../plan/source.ts";

@@ -20,7 +20,7 @@ import type { FiredEvent } from "./fired-states.ts";
 import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
-import type { GroupPartitionState } from "../topics/fired-listener.ts";
+import type { GroupPartitionState } from "../topics/group-partition-state.ts";
 import type { Partition } from "../topics/partition.ts";
 import { scheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
 import type { HistoryRecorder } from "../topics/note.ts";

@@ -5,10 +5,10 @@ import { findDueSpan } from "../topics/due-index.ts";
 import type { EventState } from "./event-state.ts";
 import { combineGroupStates } from "./event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import { findFiredSpan, findFiredSpanNear } from "../topics/fired-place.ts";
+import { findFiredSpan, findFiredSpanNear } from "../topics/fired-search.ts";
 import type { Delivery } from "../groups/group.ts";
 import { findBlock, findStoredEvent } from "../topics/lookup.ts";
-import type { GroupPartitionState, FiredEventLocation } from "../topics/fired-listener.ts";
+import type { GroupPartitionState, FiredEventLocation } from "../topics/group-partition-state.ts";
 import type { Partition } from "../topics/partition.ts";
 
 export interface FiredEvent extends FiredEventLocation {

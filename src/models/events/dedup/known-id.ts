@@ -5,8 +5,8 @@
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { findDueSpan } from "../topics/due-index.ts";
-import type { GroupEventState } from "../topics/fired-listener.ts";
-import { findFiredSpan } from "../topics/fired-place.ts";
+import type { GroupEventState } from "../topics/group-partition-state.ts";
+import { findFiredSpan } from "../topics/fired-search.ts";
 import type { StoredEventBytes } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { consumedUntil, dedupGraceMs, lastFinishTime } from "./finish-times.ts";

@@ -11,7 +11,7 @@ import { keyU16, keyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { Block } from "../topics/block.ts";
 import { dueSpanOf } from "../topics/due-index.ts";
-import { firstSequenceSince } from "../topics/fired-place.ts";
+import { firstSequenceSince } from "../topics/fired-search.ts";
 import { firedRowSpans, firstFiredSequence, firedRowKeyAt } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";

@@ -23,7 +23,7 @@ import { Member } from "../groups/group.ts";
 import type { Delivery, Group, MovedMember, Subscriber } from "../groups/group.ts";
 import { checkSeekOffset } from "../groups/groups.ts";
 import type { Groups, SeekTarget } from "../groups/groups.ts";
-import { randomName } from "../groups/new-name.ts";
+import { randomName } from "../groups/random-name.ts";
 import type { DeliveryResponses } from "./delivery-responses.ts";
 import { RECONNECT_TIMEOUT_MS } from "./leases.ts";
 import { reclaimDeliveries } from "./returning-member.ts";

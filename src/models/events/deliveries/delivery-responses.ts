@@ -19,8 +19,8 @@ import {
   expiredDeliveryIdError,
   redeliveredError,
 } from "./delivery-errors.ts";
-import { groupOfDelivery, findOpenDelivery, recoverDelivery } from "./recall.ts";
-import type { DeliveryLookupParts } from "./recall.ts";
+import { groupOfDelivery, findOpenDelivery, recoverDelivery } from "./delivery-lookup.ts";
+import type { DeliveryLookupParts } from "./delivery-lookup.ts";
 import type { DeliveryOutcome, DeliverySettler } from "./settler.ts";
 import type { Topic } from "../topics/topic.ts";
 

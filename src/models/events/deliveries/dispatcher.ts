@@ -27,7 +27,7 @@ import { GroupLimiter } from "../groups/limiter.ts";
 import type { OpenDeliveries } from "./open-deliveries.ts";
 import { wronglyStartedDeliveries } from "./overtaking.ts";
 import { isPaused, DeliveryPump } from "./pump.ts";
-import { readSentEvent } from "./recall.ts";
+import { readSentEvent } from "./delivery-lookup.ts";
 import { refundStart } from "./start-records.ts";
 
 /** Receives the dispatcher's notifications about deliveries. */

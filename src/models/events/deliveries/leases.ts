@@ -17,7 +17,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import { isSingleEventDelivery, putLease, readLease } from "./lease-row.ts";
-import { takeQueuedEvent } from "./recall.ts";
+import { takeQueuedEvent } from "./delivery-lookup.ts";
 import { leasesPrefix, prefixEnd, readLeaseKey } from "../topics/rows.ts";
 
 const LEASE_AFTER_MS = 100;

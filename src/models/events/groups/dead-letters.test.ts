@@ -7,7 +7,7 @@ import { changeDeadLetters, countDeadLetters, readDeadLetters } from "./dead-let
 import { EventEncoder } from "../messages/event-encoder.ts";
 import { GroupPartition } from "./group-partition.ts";
 import { Group } from "./group.ts";
-import { GroupBlockCache } from "./held-blocks.ts";
+import { GroupBlockCache } from "./group-block-cache.ts";
 import { decodeFailedEvent, encodeFailedEvent } from "./retry.ts";
 import { deadLetterKey } from "../topics/rows.ts";
 import { Topic } from "../topics/topic.ts";

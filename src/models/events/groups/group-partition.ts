@@ -11,20 +11,20 @@ import type { Sleeper } from "../timing/alarm.ts";
 import type { Block } from "../topics/block.ts";
 import { readFiredLog } from "../topics/fired.ts";
 import { ParkedQueue } from "./parked-queue.ts";
-import { SkippedEvents } from "./left-out.ts";
+import { SkippedEvents } from "./skipped-events.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type {
   GroupPartitionState,
   FiredEventLocation,
   GroupEventState,
-} from "../topics/fired-listener.ts";
+} from "../topics/group-partition-state.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
 import { RetryQueue } from "./retry-queue.ts";
 import type { RetryRef } from "./retry-queue.ts";
 import { decodeFailedEvent } from "./retry.ts";
 import { deadLetterKey, positionKey } from "../topics/rows.ts";
-import type { BlockHolder, GroupBlockCache } from "./held-blocks.ts";
+import type { BlockHolder, GroupBlockCache } from "./group-block-cache.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import { SpanList } from "./span-list.ts";
 import type { GroupSpan } from "./span-list.ts";

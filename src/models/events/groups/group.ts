@@ -18,11 +18,11 @@ import type { Key } from "../../../base/key.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { retryPolicyOfEvent } from "../messages/retry-policy.ts";
 import type { Sleeper } from "../timing/alarm.ts";
-import { HangSuspicion } from "./doubt.ts";
+import { HangSuspicion } from "./hang-suspicion.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { GroupLimiter } from "./limiter.ts";
-import { AdaptiveWindow } from "./pace.ts";
+import { AdaptiveWindow } from "./adaptive-window.ts";
 import type { RetryRef } from "./retry-queue.ts";
 import { SentEvent } from "./sent-event.ts";
 import type { GroupSpan } from "./span-list.ts";
@@ -452,7 +452,10 @@ export interface DeliveryHooks {
 
 export class Delivery implements Sleeper {
   readonly group: Group;
-  /** The member that holds the delivery. Some deliveries have none; see recall.ts and leases.ts. */
+  /**
+   * The member that holds the delivery. Some deliveries have none; see delivery-lookup.ts and
+   * leases.ts.
+   */
   member: Member | undefined;
   readonly attempt: number;
   /** The priority of the delivery's first event. */
@@ -491,7 +494,9 @@ export class Delivery implements Sleeper {
   leaseKey: Key | undefined;
   /** The monotonic time at which the acknowledgement timeout expires. */
   endsAt = 0;
-  /** The delivery's crash mark, if a handler in this process is running it. See in-work.ts. */
+  /**
+   * The delivery's crash mark, if a handler in this process is running it. See work-mark-file.ts.
+   */
   mark: ActiveWorkMark | undefined;
   readonly #hooks: DeliveryHooks;
   #id: string | undefined;

@@ -11,7 +11,7 @@ import type { GroupLimits } from "./group-limits.ts";
 import { GroupPartition } from "./group-partition.ts";
 import type { GroupRow } from "./group.ts";
 import { Group } from "./group.ts";
-import { GroupBlockCache } from "./held-blocks.ts";
+import { GroupBlockCache } from "./group-block-cache.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
 import { decodePosition, encodePosition } from "../topics/position.ts";
 import type { SentPlace } from "./resume-id.ts";

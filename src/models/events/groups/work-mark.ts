@@ -35,7 +35,7 @@ export interface WorkMark extends DeliveryIdFields {
   readonly beforeNeeds: number;
 }
 
-/** A mark that this process wrote, with its in-memory state. See in-work.ts. */
+/** A mark that this process wrote, with its in-memory state. See work-mark-file.ts. */
 export interface ActiveWorkMark extends WorkMark {
   /** The index of the mark's slot in the file. */
   readonly place: number;

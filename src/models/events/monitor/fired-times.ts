@@ -5,7 +5,7 @@
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { firstFiredSequence } from "../topics/fired.ts";
-import { firstSequenceSince } from "../topics/fired-place.ts";
+import { firstSequenceSince } from "../topics/fired-search.ts";
 import type { Partition } from "../topics/partition.ts";
 import { binOf } from "../topics/time-counts.ts";
 

@@ -9,7 +9,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { dueSpanKey, dueSpanOf, findDueSpan } from "../topics/due-index.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import { firedRowSpans, firedRowTime, firstFiredSequence, firedRowKeyAt } from "../topics/fired.ts";
-import { firstSequenceSince } from "../topics/fired-place.ts";
+import { firstSequenceSince } from "../topics/fired-search.ts";
 import type { Partition } from "../topics/partition.ts";
 
 /**

@@ -10,7 +10,7 @@
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { firstSequenceSince } from "../topics/fired-place.ts";
+import { firstSequenceSince } from "../topics/fired-search.ts";
 import { firedRowEnd, firedRowSpans, firedRowScheduledFrom } from "../topics/fired.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { ReplayRange } from "./replay-range.ts";

@@ -6,7 +6,7 @@
  *   1  number u48                      BatchRow
  *   1  number u48, 0, chunk u32        [topic, id] of CHILDREN_PER_CHUNK children
  *   1  number u48, 1, index u32        ChildEnd
- *   2  time u48, number u48            a task of batch-keeper.ts: the next chunk
+ *   2  time u48, number u48            a task of batch-maintenance.ts: the next chunk
  *
  * An unfinished child also has a link, [number, index], under its topic and id. The record that
  * counts the child deletes the link, so a child counts once however often it is delivered.

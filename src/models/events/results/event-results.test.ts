@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import { dayMs, openLibrary, ignoreFailures } from "../../../../test/support/library-database.ts";
-import { TopicShards } from "../../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../../test/support/sharded-topics.ts";
 import { must } from "../../../base/assert.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
 import { resultKey } from "../topics/rows.ts";

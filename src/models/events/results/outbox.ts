@@ -38,7 +38,9 @@ export type TopicMessage = { readonly namespaceId: number; readonly topic: strin
     | ({ readonly kind: "sweep" } & BatchSweepRequest)
   );
 
-/** A request to check the children of a batch that are not counted yet. See batch-keeper.ts. */
+/**
+ * A request to check the children of a batch that are not counted yet. See batch-maintenance.ts.
+ */
 export interface BatchSweepRequest extends Pick<BatchRow, "number" | "lastTopicId"> {
   readonly children: readonly (readonly [index: number, id: string])[];
   readonly cancels: boolean;

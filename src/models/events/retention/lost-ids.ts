@@ -12,7 +12,7 @@ import { keyU48 } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
-import type { DedupMaintenance } from "../dedup/dedup-keeper.ts";
+import type { DedupMaintenance } from "../dedup/dedup-maintenance.ts";
 import { failedRows, idsToRetain } from "../dedup/needed-ids.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
 import { blockSize, writeBlock } from "../topics/block.ts";

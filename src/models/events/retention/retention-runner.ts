@@ -11,7 +11,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Alarm, Sleeper } from "../timing/alarm.ts";
 import type { Catalog } from "../topics/catalog.ts";
-import type { DedupExpiry } from "./old-ids.ts";
+import type { DedupExpiry } from "./dedup-expiry.ts";
 import { countHeldBackEvents, removeFiredEvents, minSettledSequence } from "./retention.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { RetentionRule } from "./retention.ts";

@@ -4,9 +4,9 @@
  * so it never starts a timer.
  *
  * A line has five fields (minute hour day month weekday), or six with seconds first, or is a
- * nickname (@hourly, @daily, …), or has a fixed period (@every 90m, see every-line.ts). Fields and
- * nicknames are interpreted in an IANA time zone, and their instants are whole seconds. When the
- * zone's clocks change, these rules apply:
+ * nickname (@hourly, @daily, …), or has a fixed period (@every 90m, see interval-rule.ts). Fields
+ * and nicknames are interpreted in an IANA time zone, and their instants are whole seconds. When
+ * the zone's clocks change, these rules apply:
  *
  *   fixed times (no wildcard and no step in seconds, minutes and hours: 30 2,14 * * *)
  *     forward, 02:30 is missing   runs at the end of the gap, 03:00: once for all times in the gap
@@ -30,7 +30,7 @@ import {
   suggestIntervalRules,
   nextPeriodicInstant,
   parseIntervalRule,
-} from "./every-line.ts";
+} from "./interval-rule.ts";
 import { didYouMean, invalidRuleError } from "../timing/invalid-rule.ts";
 import { checkTimeZone } from "../timing/time-zone.ts";
 

@@ -12,7 +12,7 @@
  *      └──────── durable, or failed and retried later ────────┘
  *
  * Stored instants are checked when the database is opened and when the clock is set back; see
- * clock-follower.ts.
+ * schedule-corrector.ts.
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
@@ -20,7 +20,7 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Sleeper } from "../timing/alarm.ts";
-import { ScheduleCorrector } from "./clock-follower.ts";
+import { ScheduleCorrector } from "./schedule-corrector.ts";
 import { prefixEnd, scheduleKey, scheduleKeyTopic, schedulesPrefix } from "../topics/rows.ts";
 import type { OccurrenceEvent, OccurrencesOutcome, Schedule, ScheduleInput } from "./schedule.ts";
 import {

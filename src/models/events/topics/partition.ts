@@ -1,7 +1,7 @@
 /** Holds the in-memory state of a topic's partition, which is the unit of event ordering. */
 import type { Key } from "../../../base/key.ts";
 import type { Sleeper } from "../timing/alarm.ts";
-import type { GroupPartitionState } from "./fired-listener.ts";
+import type { GroupPartitionState } from "./group-partition-state.ts";
 import { blocksPrefix, dueIndexPrefix, firedLogPrefix, prefixEnd } from "./rows.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { DueCounts, DueSpan } from "./due-span.ts";

@@ -21,7 +21,7 @@
  *   14 scoped topic    namespace id u32, topic text                         JSON (topic.ts)
  *   15 delivery key    —                                                    delivery-id.ts
  *   16 lease           topic id, group id, partition, offset u48            sequence (leases.ts)
- *   17 left out        topic id, group id, partition, offset u48            — (left-out.ts)
+ *   17 left out        topic id, group id, partition, offset u48            — (skipped-events.ts)
  *   18 parked          topic id, group id, partition, key text, offset      retry (parked-queue.ts)
  *   19 rate            topic id, group id, key text                         rate-window.ts
  *   20 dead time       topic id, group id, died u48, partition, offset      dead-index.ts
@@ -39,7 +39,7 @@
  *   32 blocker         topic id, group id, partition, offset u48            — (blockers.ts)
  *   33 postponed key   topic id, group id, key text                         postponed-keys.ts
  *   34 outbox          number u48                                           JSON (outbox.ts)
- *   35 decided step    transaction id text, index u32                       decided-changes.ts
+ *   35 decided step    transaction id text, index u32                       committed-changes.ts
  *   36 task progress   topic id, task id u32                                JSON
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.

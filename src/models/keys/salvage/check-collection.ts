@@ -23,10 +23,10 @@ import { KeyBuilder } from "../rdb/restore-key.ts";
 import { bytesOfPart } from "../rdb/value-parts.ts";
 import type { ValuePart } from "../rdb/value-parts.ts";
 import type { Keyspace } from "../rows.ts";
-import { salvageList } from "./survey-list.ts";
-import { salvageSet, salvageSortedSet } from "./survey-sets.ts";
-import { salvageStream } from "./survey-stream.ts";
-import type { SalvageReport } from "./survey.ts";
+import { salvageList } from "./salvage-list.ts";
+import { salvageSet, salvageSortedSet } from "./salvage-sets.ts";
+import { salvageStream } from "./salvage-stream.ts";
+import type { SalvageReport } from "./salvage-report.ts";
 
 /**
  * The maximum bytes that one repair operation copies. Each part counts as its size plus PART_BYTES.

@@ -5,7 +5,7 @@
  *
  *   state in the header   nothing while there is one block; otherwise
  *                         u32 root, u32 next id, i8 head delta, u16 length and bytes of the end of
- *                         the first block, the lowest sort keys (first-places.ts)
+ *                         the first block, the lowest sort keys (lowest-sort-keys.ts)
  *
  * Queues pop from the first block. Changes to its count accumulate in the header as the *head
  * delta*, so most of them read and write no node.
@@ -21,7 +21,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
-import { LowestSortKeyCache } from "./first-places.ts";
+import { LowestSortKeyCache } from "./lowest-sort-keys.ts";
 import { RankNode } from "./rank-node.ts";
 import type { RankNodeSlot } from "./rank-node.ts";
 

@@ -8,7 +8,7 @@
  *   newest    "Sb", policy u32, window u32, 0 u32, series u32                    newest-point.ts
  *   window    "St", policy u32, window u32                                       window-stats.ts
  *   seal      "Sp", head u32                                                     sealer.ts
- *   drop      "Sd", number u48                                                   drop.ts
+ *   drop      "Sd", number u48                                                   drop-markers.ts
  *   sealed    "Sn"                                                               sealer.ts
  *   outbox    "So", record u48, position u32                                     outbox-entry.ts
  *   delivered "Sm"                                                               outbox-entry.ts

@@ -11,7 +11,7 @@
  *   5  count          measurement u32                                 u32 series, u32 tombstones
  *   6  new hashes     sequence u32                                    hash-index.ts
  *   7  hash layout    —                                               hash-index.ts
- *   8  tombstones     measurement u32, first series u32               gone-series.ts
+ *   8  tombstones     measurement u32, first series u32               series-tombstones.ts
  *   9  renamed tags   measurement u32                                 renamed-tags.ts
  *
  * Integers are big-endian in keys and little-endian in values. A tag key is escaped and terminated

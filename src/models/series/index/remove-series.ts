@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { putSeriesTombstones } from "./gone-series.ts";
+import { putSeriesTombstones } from "./series-tombstones.ts";
 import type { HashIndex } from "./hash-index.ts";
 import { IndexWriter } from "../columns/index-bytes.ts";
 import { tagsKey } from "./index-rows.ts";

@@ -7,7 +7,7 @@
  *   hash-index.ts     tags ─▶ id
  *   tag-block.ts      id ─▶ tags
  *   tag-segment.ts    tag key, value ─▶ ids
- *   gone-series.ts    ids of deleted series that are still in segments
+ *   series-tombstones.ts    ids of deleted series that are still in segments
  *
  * Read methods take a view: a snapshot, the tip (the newest state) or a transaction. Names are
  * ordinary strings unless noted, and ids are returned as ascending arrays (series-ids.ts).
@@ -21,8 +21,8 @@ import {
   putSeriesCounts,
   readSeriesCounts,
   readSeriesTombstones,
-} from "./gone-series.ts";
-import type { SeriesCounts } from "./gone-series.ts";
+} from "./series-tombstones.ts";
+import type { SeriesCounts } from "./series-tombstones.ts";
 import { HashIndex } from "./hash-index.ts";
 import {
   countersKey,
@@ -31,7 +31,7 @@ import {
   prefixEnd,
   tagSegmentsPrefix,
 } from "./index-rows.ts";
-import { TagValueCursor } from "./merged-values.ts";
+import { TagValueCursor } from "./tag-value-cursor.ts";
 import type { UnknownSeries } from "./new-series.ts";
 import { NewSeriesBuffer } from "./new-series.ts";
 import { removeSeriesRows } from "./remove-series.ts";
@@ -48,7 +48,7 @@ import {
   fromBinaryString,
 } from "./series-tags.ts";
 import { StoredTags } from "./stored-tags.ts";
-import { TagSegmentMerger } from "./value-merger.ts";
+import { TagSegmentMerger } from "./tag-segment-merger.ts";
 import { idsWithValue, readTagSegments, tagsWithSegments } from "./tag-segment.ts";
 
 /** A value of a tag, and the series that have it. */

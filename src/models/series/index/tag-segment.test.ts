@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { tagSegmentsPrefix } from "./index-rows.ts";
-import { TagValueCursor } from "./merged-values.ts";
+import { TagValueCursor } from "./tag-value-cursor.ts";
 import { idsWithValue, readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
 
 test("a value with too many series for one entry spans several entries and blocks", async () => {

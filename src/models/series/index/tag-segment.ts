@@ -1,7 +1,7 @@
 /**
  * A segment lists values of one tag of a measurement in sorted order, each with the series that
- * have it. An operation writes one segment per tag, and value-merger.ts merges small segments into
- * larger ones. For each of its tags, a series appears in exactly one segment.
+ * have it. An operation writes one segment per tag, and tag-segment-merger.ts merges small segments
+ * into larger ones. For each of its tags, a series appears in exactly one segment.
  *
  *   state u8     0: entries follow inline; 1: entries are in blocks; 2: unfinished, and not read
  *   name         length and bytes of the tag key if the row key truncates it, otherwise length 0

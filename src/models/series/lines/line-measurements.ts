@@ -7,7 +7,7 @@ import {
   scanLine,
   skipWhitespace,
 } from "./line-scan.ts";
-import { normalizeLines } from "./plain-lines.ts";
+import { normalizeLines } from "./normalize-lines.ts";
 import { fromBinaryString } from "../index/series-tags.ts";
 
 /** Returns the distinct measurement names. Malformed lines are ignored. */

@@ -1,7 +1,7 @@
 /**
  * The full line protocol scanner. It finds the boundaries of a line's parts and reports syntax
  * errors with the messages of InfluxDB 1.x. It handles every line, and is the fallback for the
- * faster parser in fast-lines.ts.
+ * faster parser in fast-line-parser.ts.
  *
  *   measurement[,tag=value…] field=value[,field=value…] [timestamp]
  *

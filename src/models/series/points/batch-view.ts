@@ -1,7 +1,7 @@
 /** A view of recently written batches alone, which ignores all other stored points. */
 import { WindowCache } from "./window-stats.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
-import { DropMarkers } from "./drop.ts";
+import { DropMarkers } from "./drop-markers.ts";
 import { Head } from "./head.ts";
 import type { SeriesView } from "../columns/series-scan.ts";
 import { StorageView } from "./view.ts";

@@ -23,7 +23,7 @@ import {
   putInteger,
   SeriesReader,
 } from "../columns/series-bytes.ts";
-import type { RowShape, RowShapeFields } from "../lines/shape.ts";
+import type { RowShape, RowShapeFields } from "../lines/row-shape.ts";
 import { WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 

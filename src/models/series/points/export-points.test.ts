@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SeriesShards } from "../../../../test/support/spread-series.ts";
+import { SeriesShards } from "../../../../test/support/sharded-series.ts";
 
 test("exportPoints() copies values of all types to another shard in several batches", async (t) => {
   const series = await SeriesShards.start(t, { count: 2, spread: 1 });

@@ -5,7 +5,7 @@ import type { FieldType } from "../columns/field-type.ts";
 import type { Head, HeadRange, HeadWindow } from "./head.ts";
 import type { PointSource } from "./point-source.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
-import type { RowShape } from "../lines/shape.ts";
+import type { RowShape } from "../lines/row-shape.ts";
 import { sortByTime } from "./sort-by-time.ts";
 
 export class HeadSource implements PointSource {

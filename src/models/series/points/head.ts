@@ -21,8 +21,8 @@ import { assert, must } from "../../../base/assert.ts";
 import { fieldType } from "../columns/field-type.ts";
 import { windowOffsetOfSeconds, windowStart } from "../catalog/series-time.ts";
 import { NO_ROW, SeriesTable } from "../index/series-table.ts";
-import type { RowShape } from "../lines/shape.ts";
-import { RowShapeTable } from "../lines/shape.ts";
+import type { RowShape } from "../lines/row-shape.ts";
+import { RowShapeTable } from "../lines/row-shape.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
 const ROW_BITS = 13;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { hasCode, openTestShard } from "../../../../test/support/test-shard.ts";
-import { DropMarkers } from "./drop.ts";
+import { DropMarkers } from "./drop-markers.ts";
 import { HeadList } from "./heads.ts";
 
 const batch = seriesBatch([{ seriesId: 1, time: 0n, fields: { 1: 1 } }]);

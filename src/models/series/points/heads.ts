@@ -9,7 +9,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
-import type { DropMarkers } from "./drop.ts";
+import type { DropMarkers } from "./drop-markers.ts";
 import { Head } from "./head.ts";
 import { chunkKey, chunkPrefix, prefixKeyRange, readChunkKey, sealKey } from "../catalog/rows.ts";
 import { readSealWatermark } from "./sealer.ts";

@@ -2,7 +2,7 @@
  * In a sharded database, an outbox entry is a change to points that the meta shard has committed
  * but not yet delivered to the shards that own them. These rows are involved:
  *
- *   outbox     kind u8; 0: a chunk (chunk.ts), 1: a drop (drop.ts) with head 0, 2: JSON, a list of
+ *   outbox     kind u8; 0: a chunk (chunk.ts), 1: a drop (drop-markers.ts) with head 0, 2: JSON, a list of
  *              removals (removal-note.ts)
  *   delivered  on each shard, the key of the last entry that the shard has applied
  *   forwarded  an empty marker that is put and deleted at once: the next chunk in the log is not a
@@ -12,11 +12,11 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { jsonBytes, readJson } from "../catalog/catalog-rows.ts";
 import { forwardedMarkerKey } from "../catalog/rows.ts";
 import { corruptPointsError, SeriesWriter } from "../columns/series-bytes.ts";
-import { RowShapeTable } from "../lines/shape.ts";
+import { RowShapeTable } from "../lines/row-shape.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
-import { decodeDrop, encodeDrop } from "./drop.ts";
-import type { DroppedPoints } from "./drop.ts";
+import { decodeDrop, encodeDrop } from "./drop-markers.ts";
+import type { DroppedPoints } from "./drop-markers.ts";
 import { fromStoredRemoval, toStoredRemoval } from "./removal-note.ts";
 import type { PointRemoval, StoredRemoval } from "./removal-note.ts";
 

@@ -5,7 +5,7 @@ import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { MemoryLog } from "../../../log/memory/memory-log.ts";
 import { BLOCK_BYTES_MAX, BLOCK_BYTES_PER_OPERATION, readBlocks } from "./block-rows.ts";
-import { DropMarkers } from "./drop.ts";
+import { DropMarkers } from "./drop-markers.ts";
 import { HeadList } from "./heads.ts";
 import {
   allSpanClasses,

@@ -7,8 +7,8 @@
  *
  * The heads are rebuilt from the chunk rows when the database opens.
  *
- * Background jobs (background.ts) run one at a time, in operations of bounded size, and yield to
- * the event loop between operations.
+ * Background jobs (storage-maintenance.ts) run one at a time, in operations of bounded size, and
+ * yield to the event loop between operations.
  */
 import { maxOf, minOf } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -17,10 +17,10 @@ import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { StorageMaintenance } from "./background.ts";
+import { StorageMaintenance } from "./storage-maintenance.ts";
 import { PointDeleter } from "./deleter.ts";
 import type { DeleteCondition } from "./deleter.ts";
-import { DropMarkers } from "./drop.ts";
+import { DropMarkers } from "./drop-markers.ts";
 import { HeadList } from "./heads.ts";
 import {
   windowRowsRange,
@@ -38,7 +38,7 @@ import { hasPointsElsewhere, seriesWithBlocks } from "./window-series.ts";
 import type { StoredWindow } from "./window-stats.ts";
 import { emptyWindowStats, readWindows, WindowCache } from "./window-stats.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
-import type { DroppedPoints } from "./drop.ts";
+import type { DroppedPoints } from "./drop-markers.ts";
 import type { SeriesPresenceQuery } from "./window-series.ts";
 
 /** The maximum number of points in one batch. */

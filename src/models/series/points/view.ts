@@ -3,10 +3,10 @@
  * were durable at that moment. The view keeps reading its heads even if they are sealed meanwhile.
  */
 import { assert } from "../../../base/assert.ts";
-import { BlockReadAhead } from "./block-ahead.ts";
+import { BlockReadAhead } from "./block-read-ahead.ts";
 import { blockSizes, firstBlock, latestBlockStart, readBlocks } from "./block-rows.ts";
 import type { Column } from "../columns/column.ts";
-import type { DropMarkers } from "./drop.ts";
+import type { DropMarkers } from "./drop-markers.ts";
 import type { Head, HeadWindow } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
 import { readNewestPoint } from "./newest-point.ts";

@@ -1,6 +1,6 @@
 /** Finds the series that have points in a window, and checks whether they have points elsewhere. */
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { DropMarkers } from "./drop.ts";
+import type { DropMarkers } from "./drop-markers.ts";
 import type { Head } from "./head.ts";
 import {
   allSpanClasses,

@@ -16,8 +16,8 @@ import {
 import type { OperatorCall, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
-import { int32Of } from "../whole-argument.ts";
-import { checkElementCount } from "../work.ts";
+import { int32Of } from "../integer-argument.ts";
+import { checkElementCount } from "../expression-limits.ts";
 
 /** Arrays up to this length are searched in a plain loop that cannot pause. */
 const SHORT_LENGTH = 64;

@@ -17,7 +17,7 @@ import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { checkNewVariable } from "../references.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
-import { checkValueSize } from "../work.ts";
+import { checkValueSize } from "../expression-limits.ts";
 
 export const conditionOperators: OperatorTable = {
   $eq: comparison((order) => order === 0),

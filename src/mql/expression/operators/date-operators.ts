@@ -13,7 +13,7 @@ import {
   weekdayArgument,
   zoneArgument,
 } from "../date-arguments.ts";
-import { addTimeUnits, countTimeUnits, truncateTime } from "../date-steps.ts";
+import { addTimeUnits, countTimeUnits, truncateTime } from "../date-arithmetic.ts";
 import { namedArgsOperator } from "../operator.ts";
 import type { OperatorCall, ParameterValues, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";

@@ -13,8 +13,8 @@ import type { OperatorCall, OperatorTable, ParameterSpec } from "../operator.ts"
 import { checkNewVariable, wholeDocumentExpression } from "../references.ts";
 import { isNullish } from "../scope.ts";
 import type { ExpressionScope, MaybeValue } from "../scope.ts";
-import { int32Of } from "../whole-argument.ts";
-import { checkElementCount, SizeLimitedArray, IncrementalSizeCheck } from "../work.ts";
+import { int32Of } from "../integer-argument.ts";
+import { checkElementCount, SizeLimitedArray, IncrementalSizeCheck } from "../expression-limits.ts";
 import { concatArrays } from "./array-operators.ts";
 import { isTruthy } from "./condition-operators.ts";
 

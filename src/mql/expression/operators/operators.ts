@@ -8,7 +8,7 @@ import { conditionOperators } from "./condition-operators.ts";
 import { dateOperators } from "./date-operators.ts";
 import { datePartOperators } from "./date-part-operators.ts";
 import { dateTextOperators } from "./date-text-operators.ts";
-import { mathOperators } from "./function-operators.ts";
+import { mathOperators } from "./math-operators.ts";
 import { loopOperators } from "./loop-operators.ts";
 import { objectOperators } from "./object-operators.ts";
 import { orderOperators } from "./order-operators.ts";

@@ -23,7 +23,7 @@ import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
 import { compileSortPattern } from "../sort-pattern.ts";
 import type { CompareElements } from "../sort-pattern.ts";
-import { checkElementCount } from "../work.ts";
+import { checkElementCount } from "../expression-limits.ts";
 
 export const orderOperators: OperatorTable = {
   $firstN: selectNOperator((array, count) => array.slice(0, count)),

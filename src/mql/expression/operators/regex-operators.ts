@@ -14,7 +14,7 @@ import { parseParameters, compositeExpression } from "../operator.ts";
 import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
-import { checkElementCount } from "../work.ts";
+import { checkElementCount } from "../expression-limits.ts";
 
 /** The cost, in work units, of starting a search and building the document for its match. */
 const MATCH_WORK = 16;

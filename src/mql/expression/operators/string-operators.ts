@@ -18,8 +18,8 @@ import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
 import { coerceToString } from "../text-of-value.ts";
-import { int32Of } from "../whole-argument.ts";
-import { checkElementCount, checkStringLength } from "../work.ts";
+import { int32Of } from "../integer-argument.ts";
+import { checkElementCount, checkStringLength } from "../expression-limits.ts";
 import { searchBounds } from "./array-operators.ts";
 
 export const stringOperators: OperatorTable = {

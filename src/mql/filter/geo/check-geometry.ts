@@ -12,7 +12,7 @@ import { geoFieldOf, geoChildrenOf, showGeoValue } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { operandGeometry, parseGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
-import { geoError } from "./place.ts";
+import { geoError } from "./coordinates.ts";
 import type { Polygon } from "./polygon.ts";
 import type { Ring } from "./ring.ts";
 import { ShapeSet } from "./shape-set.ts";

@@ -2,7 +2,7 @@
 import { isDocumentOrArray } from "../../../bson/compare.ts";
 import { isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { geoError } from "./place.ts";
+import { geoError } from "./coordinates.ts";
 
 const VERTICES_MAX = 150_000;
 const RINGS_MAX = 5_000;

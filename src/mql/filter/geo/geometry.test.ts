@@ -4,7 +4,7 @@ import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { runWithoutPauses } from "./geo-work.ts";
 import { parseGeometry, storedGeometry } from "./geometry.ts";
-import { legacyCoordinates, coordinatesOf } from "./place.ts";
+import { legacyCoordinates, coordinatesOf } from "./coordinates.ts";
 
 function valueOf(text: string): BsonValue | undefined {
   return parseExtendedDocument(`{"v": ${text}}`).get("v");

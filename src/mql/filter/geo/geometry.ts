@@ -9,7 +9,7 @@ import type { GeoValue } from "./geo-value.ts";
 import { isSliceOver, runWithoutPauses } from "./geo-work.ts";
 import { parseLineString, parseRing } from "./parse-path.ts";
 import type { Polyline } from "./path.ts";
-import { isValidLngLat, legacyCoordinates, parsePoint, geoError } from "./place.ts";
+import { isValidLngLat, legacyCoordinates, parsePoint, geoError } from "./coordinates.ts";
 import { Polygon } from "./polygon.ts";
 import type { Ring } from "./ring.ts";
 import { pointFromLngLat } from "./sphere.ts";

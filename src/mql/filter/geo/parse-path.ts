@@ -8,8 +8,8 @@ import { EncodedGeoValue, geoValueOf, isGeoArray, showGeoValue } from "./geo-val
 import type { GeoValue } from "./geo-value.ts";
 import { isSliceOver } from "./geo-work.ts";
 import { Polyline } from "./path.ts";
-import { parseCoordinates, pointFromCoordinates, geoError } from "./place.ts";
-import type { Coordinates } from "./place.ts";
+import { parseCoordinates, pointFromCoordinates, geoError } from "./coordinates.ts";
+import type { Coordinates } from "./coordinates.ts";
 import { Ring } from "./ring.ts";
 
 /** The number of vertices that are processed between pause checks. */

@@ -11,8 +11,8 @@ import type { GeoValue } from "./geo-value.ts";
 import { runWithoutPauses } from "./geo-work.ts";
 import { storedGeometry } from "./geometry.ts";
 import type { DistanceOrigin } from "./near-distance.ts";
-import { coordinatesOf } from "./place.ts";
-import type { Coordinates } from "./place.ts";
+import { coordinatesOf } from "./coordinates.ts";
+import type { Coordinates } from "./coordinates.ts";
 import { angleBetween, RADIANS_PER_DEGREE, pointFromLngLat } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 

@@ -10,7 +10,7 @@ import {
   typeName,
 } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { checkStringLength } from "../../expression/work.ts";
+import { checkStringLength } from "../../expression/expression-limits.ts";
 import { mqlError } from "../../mql-error.ts";
 import { compilePattern } from "../../pattern.ts";
 

@@ -12,8 +12,8 @@ import { compileExpression } from "../../expression/compile-expression.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
 import { EncodedGeoValue } from "../../filter/geo/geo-value.ts";
 import { parseNear } from "../../filter/geo/near-distance.ts";
-import { findNearestLocation, nearestLocationFinder } from "../../filter/geo/nearest-place.ts";
-import type { NearestLocation } from "../../filter/geo/nearest-place.ts";
+import { findNearestLocation, nearestLocationFinder } from "../../filter/geo/nearest-location.ts";
+import type { NearestLocation } from "../../filter/geo/nearest-location.ts";
 import type { SearchIndexes } from "../../filter/search-indexes.ts";
 import {
   decodeInterruptibly,
@@ -32,7 +32,7 @@ import type { Steps } from "../../steps.ts";
 import { parseFieldPath, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import type { PipelineStart } from "../pipeline.ts";
-import { firstLocations } from "../place-fields.ts";
+import { firstLocations } from "../location-fields.ts";
 import { documentArgument, DOCUMENTS_PER_SLICE, variablesOf } from "../stage.ts";
 import type { Stage, StageContext } from "../stage.ts";
 

@@ -22,7 +22,7 @@ import { checkCollection } from "../collection-argument.ts";
 import { parseFieldPath, withDocumentsAt, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import { groupKey, groupKeyIfSmall, groupKeyInSteps } from "../group-key.ts";
-import { estimateDocumentMemory, StageMemoryTracker } from "../held-bytes.ts";
+import { estimateDocumentMemory, StageMemoryTracker } from "../stage-memory.ts";
 import { indexableFilter } from "../indexable-filter.ts";
 import { joinValuesInSteps } from "../join-values.ts";
 import type { CollectionName, PipelineSources } from "../pipeline.ts";

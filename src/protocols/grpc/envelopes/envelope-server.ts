@@ -1,7 +1,7 @@
 /** A gRPC server whose rpcs can also be multiplexed over one stream (see envelope.ts). */
 import { Server, ServerInterceptingCall } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
-import type { LongLivedCalls } from "../services/live-calls.ts";
+import type { LongLivedCalls } from "../services/long-lived-calls.ts";
 import { exchangePath } from "./envelope.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
 import { serveExchange } from "./serve-exchange.ts";

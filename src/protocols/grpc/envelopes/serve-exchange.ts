@@ -11,7 +11,7 @@ import type { ServerInterceptor } from "@grpc/grpc-js";
 import { onNextTick } from "../../../ports/machine-time.ts";
 import { processTokenHeader } from "../messages/direct-calls.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
-import type { LongLivedCalls } from "../services/live-calls.ts";
+import type { LongLivedCalls } from "../services/long-lived-calls.ts";
 import { decodeMetadata, createEnvelope, EnvelopeReader, envelopeKinds } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
 import { Outbox } from "./outbox.ts";

@@ -12,7 +12,7 @@ import { RealClock } from "../../../ports/real-clock.ts";
 import { Clients } from "../../clients.ts";
 import { listenGrpc } from "../listen.ts";
 import { messageDefinition } from "../messages/proto-file.ts";
-import type { CallObservation } from "../services/open-call.ts";
+import type { CallObservation } from "../services/call-tracking.ts";
 
 test("each call of an exchange has its own login", async (t) => {
   const { address, database } = await serveDatabase(t);

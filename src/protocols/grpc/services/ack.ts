@@ -12,8 +12,8 @@ import {
   encodeAckResponse,
   encodeExtendResponse,
 } from "../messages/encode-response.ts";
-import type { LongLivedCalls } from "./live-calls.ts";
-import { respondInOrder } from "./ordered-answers.ts";
+import type { LongLivedCalls } from "./long-lived-calls.ts";
+import { respondInOrder } from "./ordered-responses.ts";
 import { readAckRequest } from "../messages/read-request.ts";
 import type { ParsedAckRequest } from "../messages/read-request.ts";
 

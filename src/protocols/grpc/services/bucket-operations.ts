@@ -6,8 +6,8 @@ import {
   argumentsOfCall,
   documentOperations,
 } from "../../../engine/operations/document-operations.ts";
-import { authorizeOperation } from "../../../engine/operations/gate.ts";
-import type { OperationCaller } from "../../../engine/operations/gate.ts";
+import { authorizeOperation } from "../../../engine/operations/authorize.ts";
+import type { OperationCaller } from "../../../engine/operations/authorize.ts";
 
 /** Returns a client's BSON document as a Buffer. Throws INVALID_ARGUMENT if it is malformed. */
 export function checkedBsonArguments(given: Uint8Array | string): Buffer {

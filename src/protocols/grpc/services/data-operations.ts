@@ -19,15 +19,15 @@ import type { Namespace } from "../../../engine/library/database-api.ts";
 import { argumentsError } from "../../../engine/operations/check-calls.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { plainEventOperations } from "../../../engine/operations/event-operations.ts";
-import { authorizeOperation } from "../../../engine/operations/gate.ts";
-import type { OperationCaller } from "../../../engine/operations/gate.ts";
+import { authorizeOperation } from "../../../engine/operations/authorize.ts";
+import type { OperationCaller } from "../../../engine/operations/authorize.ts";
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
 import {
   keyOperations,
   mapScopeOperations,
   namespaceOperations,
 } from "../../../engine/operations/key-operations.ts";
-import { auditedEvents } from "../../../engine/operations/noted-events.ts";
+import { auditedEvents } from "../../../engine/operations/audited-events.ts";
 import { flattenOperations, methodInvoker } from "../../../engine/operations/operation.ts";
 import type {
   OperationArguments,

@@ -7,7 +7,7 @@ import type {
 } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
 import { invalidArgument } from "../../../base/invalid-argument.ts";
-import { authorizeOperation } from "../../../engine/operations/gate.ts";
+import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import { mapOperations } from "../../../engine/operations/key-operations.ts";
 import { sameBytes } from "../../../shard/read-refresh.ts";
 import type { DataValue } from "../messages/data-values.ts";
@@ -18,7 +18,7 @@ import { directOperationPattern } from "../messages/direct-calls.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
-import type { LongLivedCalls } from "./live-calls.ts";
+import type { LongLivedCalls } from "./long-lived-calls.ts";
 import { locateHandler } from "./locate.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
 import { transactHandler } from "./transact.ts";

@@ -6,7 +6,7 @@ import type {
   BucketCursorCall,
 } from "../../../engine/documents/library/document-source.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { authorizeOperation } from "../../../engine/operations/gate.ts";
+import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import { decodeData } from "../messages/data-values.ts";
 import type { DataRequest } from "../messages/messages.ts";
@@ -14,9 +14,9 @@ import { checkedBsonArguments, authorizeBucketQuery } from "./bucket-operations.
 import type { DataServiceBackend } from "./data-operations.ts";
 import { requestNamespace } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import type { LongLivedCalls } from "./live-calls.ts";
+import type { LongLivedCalls } from "./long-lived-calls.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
-import { streamResponses } from "./serve-parts.ts";
+import { streamResponses } from "./stream-responses.ts";
 
 type StreamCall = ServerWritableStream<DataRequest, object>;
 

@@ -18,7 +18,7 @@ import {
 } from "../messages/convert-messages.ts";
 import { encodeReplayEvent } from "../messages/encode-delivery.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import type { LongLivedCalls } from "./live-calls.ts";
+import type { LongLivedCalls } from "./long-lived-calls.ts";
 import type {
   CancelRequest,
   CancelResponse,

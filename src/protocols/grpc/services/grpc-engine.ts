@@ -3,7 +3,7 @@ import type { AdminApi } from "../../../engine/admin/admin-api.ts";
 import type { SeriesAccess } from "../../../engine/operations/series-access.ts";
 import type { Users } from "../../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
-import type { LibrarySession } from "../../../engine/library/conversation.ts";
+import type { LibrarySession } from "../../../engine/library/library-session.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";

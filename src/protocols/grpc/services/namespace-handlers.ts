@@ -12,7 +12,7 @@ import type { AdminApi } from "../../../engine/admin/admin-api.ts";
 import { authenticateHeader, requireAccess } from "../../../engine/auth/request-auth.ts";
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
-import { auditedEvents } from "../../../engine/operations/noted-events.ts";
+import { auditedEvents } from "../../../engine/operations/audited-events.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";

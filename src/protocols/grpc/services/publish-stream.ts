@@ -14,8 +14,8 @@ import {
   encodeReceipts,
 } from "../messages/encode-response.ts";
 import { admitRequest } from "./call-limits.ts";
-import type { LongLivedCalls } from "./live-calls.ts";
-import { respondInOrder } from "./ordered-answers.ts";
+import type { LongLivedCalls } from "./long-lived-calls.ts";
+import { respondInOrder } from "./ordered-responses.ts";
 import { readRequestId } from "../messages/read-request.ts";
 
 /**

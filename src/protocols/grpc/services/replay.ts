@@ -3,9 +3,9 @@ import type { ServerWritableStream } from "@grpc/grpc-js";
 import type { EncodedEvent, EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
 import { fieldIfSet } from "../messages/convert-messages.ts";
-import type { LongLivedCalls } from "./live-calls.ts";
+import type { LongLivedCalls } from "./long-lived-calls.ts";
 import type { ReplayRequest } from "../messages/messages.ts";
-import { streamResponses } from "./serve-parts.ts";
+import { streamResponses } from "./stream-responses.ts";
 
 type ReplayCall = ServerWritableStream<ReplayRequest, EncodedEvent>;
 

@@ -17,7 +17,7 @@ import type { SeriesServices } from "../../../engine/series/statements/local-ser
 import { parseQuery } from "../../../influxql/parse.ts";
 import { admitRequest } from "./call-limits.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import type { LongLivedCalls } from "./live-calls.ts";
+import type { LongLivedCalls } from "./long-lived-calls.ts";
 import {
   queryEventMessage,
   streamItemMessage,
@@ -30,7 +30,7 @@ import type {
   WriteSeriesRequest,
   WriteSeriesResponse,
 } from "../messages/series-types.ts";
-import { streamResponses } from "./serve-parts.ts";
+import { streamResponses } from "./stream-responses.ts";
 import { unaryHandler } from "./unary.ts";
 
 type WriteCall = ServerUnaryCall<WriteSeriesRequest, WriteSeriesResponse>;

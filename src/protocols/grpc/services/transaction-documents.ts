@@ -12,7 +12,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { DocumentBatch } from "../../../engine/documents/library/document-source.ts";
-import type { LibrarySession } from "../../../engine/library/conversation.ts";
+import type { LibrarySession } from "../../../engine/library/library-session.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import { checkedBsonArguments, authorizeBucketQuery } from "./bucket-operations.ts";

@@ -9,8 +9,8 @@ import {
   deliveryOperations,
   eventOperations,
 } from "../../../engine/operations/event-operations.ts";
-import { authorizeOperation } from "../../../engine/operations/gate.ts";
-import type { LibrarySession } from "../../../engine/library/conversation.ts";
+import { authorizeOperation } from "../../../engine/operations/authorize.ts";
+import type { LibrarySession } from "../../../engine/library/library-session.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { AnyEventInput, EventSelector } from "../../../engine/events/events-api.ts";
 import { eventError } from "../../../models/events/messages/event-error.ts";

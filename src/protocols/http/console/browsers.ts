@@ -14,7 +14,7 @@ import {
   checkBrowserRequests,
   rejectIfReadOnly,
   browserContextOf,
-} from "./visits.ts";
+} from "./browser-checks.ts";
 import type { WebSettings } from "./web-settings.ts";
 
 /** The HTTP listener's options that browser support needs. */

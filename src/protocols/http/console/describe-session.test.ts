@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BrowserPage } from "../../../../test/support/browser.ts";
-import { startInProcessServer } from "../../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../../test/support/in-process-server.ts";
 import { routes } from "../routes.ts";
 import type { ValueOf } from "../schema.ts";
 import type { Session } from "./describe-session.ts";

@@ -11,8 +11,8 @@ import type { Account } from "../../../engine/auth/users.ts";
 import type { HttpBackend, Route } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
-import { allowedOperations, seriesAccessLevels } from "./route-needs.ts";
-import type { SeriesAccessLevel } from "./route-needs.ts";
+import { allowedOperations, seriesAccessLevels } from "./route-requirements.ts";
+import type { SeriesAccessLevel } from "./route-requirements.ts";
 
 const NAMESPACES_MAX = 200;
 const NAMESPACES_SCANNED_MAX = 10_000;

@@ -11,7 +11,7 @@ import type { JsonStyle } from "../../../bson/extended-json.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
 import { httpError } from "../http-errors.ts";
 import type { RouteResult } from "../route.ts";
-import { jsonContentType } from "./document-answer.ts";
+import { jsonContentType } from "./document-response.ts";
 import type { ScopedDocuments } from "./http-documents.ts";
 
 export const ndjsonContentType = "application/x-ndjson";

@@ -14,7 +14,7 @@ import type { Session } from "../../../engine/sessions/session.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Caller } from "./caller.ts";
-import { PageCursors } from "./held-cursors.ts";
+import { PageCursors } from "./page-cursors.ts";
 
 export interface HttpDocumentsParts {
   readonly engine: {

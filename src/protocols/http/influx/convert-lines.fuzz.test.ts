@@ -6,7 +6,7 @@ import { isCronosError } from "../../../base/errors.ts";
 import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
 import { scanLine } from "../../../models/series/lines/line-scan.ts";
 import type { LineGenerator } from "./convert-lines.ts";
-import { DroppedSampleCounter } from "./drop-tally.ts";
+import { DroppedSampleCounter } from "./dropped-samples.ts";
 import { jsonEncoding, protobufEncoding } from "./otlp/messages.ts";
 import { OtlpLineConverter } from "./otlp/metric-lines.ts";
 import { samplesToLineProtocol } from "./prometheus/remote-write.ts";

@@ -10,11 +10,11 @@ import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
 import type { LineWriteRequest } from "../../../engine/series/results/write-service.ts";
-import type { WriteSender } from "../../../sharding/points/passed-writes.ts";
+import type { WriteSender } from "../../../sharding/points/forwarded-writes.ts";
 import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { RequestCounts, RequestTracker } from "./request-tracker.ts";
-import type { DroppedSampleListener } from "./drop-tally.ts";
+import type { DroppedSampleListener } from "./dropped-samples.ts";
 
 /** The version of InfluxDB that these routes are compatible with. */
 export const influxVersion = "1.8.10";

@@ -12,7 +12,7 @@ import { parseQuery } from "../../../influxql/parse.ts";
 import { quoteName } from "../../../influxql/quote.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
-import { coalesceChunks } from "./gather.ts";
+import { coalesceChunks } from "./coalesce-chunks.ts";
 import { legacyTimeUnit } from "./json-points.ts";
 import { encodeLegacyJson } from "./legacy-json.ts";
 

@@ -16,14 +16,14 @@ import { debugRoutes } from "./debug-routes.ts";
 import { encodeCsv } from "./encode-csv.ts";
 import { indentedJson, encodeJsonChunks, encodeJsonDocument } from "./encode-json.ts";
 import { encodeMsgpack } from "./encode-msgpack.ts";
-import { coalesceChunks } from "./gather.ts";
-import { gzipBuffer } from "./gzip-whole.ts";
+import { coalesceChunks } from "./coalesce-chunks.ts";
+import { gzipBuffer } from "./gzip-buffer.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { influxError } from "./influx-route.ts";
 import { influxLegacyRoutes } from "./legacy-routes.ts";
 import { prometheusRoutes } from "./prometheus/prometheus-routes.ts";
 import { boundParameters, epochUnit, formParameters } from "./query-parameters.ts";
-import { isStreamFormat, streamResponse } from "./stream-answer.ts";
+import { isStreamFormat, streamResponse } from "./stream-response.ts";
 import { otlpRoute } from "./otlp/otlp-route.ts";
 import { writeV3Route } from "./write-lp-route.ts";
 

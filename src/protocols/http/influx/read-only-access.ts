@@ -1,6 +1,6 @@
 /** Restricts time-series permissions for web pages that may only read. */
 import { CronosError } from "../../../base/errors.ts";
-import { isWriteStatement } from "../../../influxql/changes-something.ts";
+import { isWriteStatement } from "../../../influxql/is-write-statement.ts";
 import type { InfluxBackend } from "./influx-route.ts";
 
 /** Wraps `access` so that every write throws PERMISSION_DENIED with the message `reason`. */

@@ -12,7 +12,7 @@ import { defaultUser } from "../../../engine/auth/users.ts";
 import { admitRequest } from "../admit-request.ts";
 import { httpError, secondsToRetry, requestForLog } from "../http-errors.ts";
 import { isFromConsole } from "../console/page-site.ts";
-import { browserContextOf } from "../console/visits.ts";
+import { browserContextOf } from "../console/browser-checks.ts";
 import { waitIfPaused } from "../open-request.ts";
 import { hasLargeBody } from "../read-body.ts";
 import { acceptedType } from "./accepted-type.ts";

@@ -1,6 +1,6 @@
 /** POST /api/v3/write_lp: line protocol with the parameters and errors of InfluxDB 3. */
 import { isCronosError } from "../../../base/errors.ts";
-import { normalizeLines } from "../../../models/series/lines/plain-lines.ts";
+import { normalizeLines } from "../../../models/series/lines/normalize-lines.ts";
 import type { RefusedLine, WriteOutcome } from "../../../models/series/lines/write-report.ts";
 import { forEachTimeSliced } from "./convert-lines.ts";
 import type { InfluxResponse, InfluxRoute } from "./influx-route.ts";

@@ -2,7 +2,10 @@
 import { isArray } from "../../../bson/types.ts";
 import { printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { bindingAccessRequests, bindingUser } from "../../../engine/operations/binding-rights.ts";
+import {
+  bindingAccessRequests,
+  bindingUser,
+} from "../../../engine/operations/binding-permissions.ts";
 import type {
   BindingInfo,
   BindingRequest,

@@ -2,7 +2,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import { invalidField } from "../../../base/invalid-argument.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
-import type { CommandWords } from "../../resp/lone-commands.ts";
+import type { CommandWords } from "../../resp/connectionless-commands.ts";
 import { base64Bytes } from "../event-json.ts";
 import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { anything, array, object } from "../schema.ts";

@@ -12,7 +12,7 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import type { OperationArguments, Operation } from "../../../engine/operations/operation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { isReplacement } from "../../../mql/update/compile-update.ts";
-import { documentResponse, jsonContentType } from "../documents/document-answer.ts";
+import { documentResponse, jsonContentType } from "../documents/document-response.ts";
 import {
   toBodySchema,
   bucketParams,
@@ -29,7 +29,7 @@ import {
 import { ndjsonContentType, streamDocuments } from "../documents/document-stream.ts";
 import { documentsOf } from "../documents/http-documents.ts";
 import type { ScopedDocuments } from "../documents/http-documents.ts";
-import type { PagedQuery } from "../documents/held-cursors.ts";
+import type { PagedQuery } from "../documents/page-cursors.ts";
 import { RequestFields } from "../documents/request-fields.ts";
 import type { Route, RouteResult, Routes } from "../route.ts";
 import { jsonResponse, ok, route, routeGroup } from "../route.ts";

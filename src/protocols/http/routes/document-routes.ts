@@ -11,10 +11,10 @@ import type {
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
 import { firstDocument } from "../../../engine/documents/document-cursor.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { chargeBytes } from "../admit-request.ts";
-import { documentResponse, jsonContentType } from "../documents/document-answer.ts";
+import { documentResponse, jsonContentType } from "../documents/document-response.ts";
 import { idsInPath } from "../documents/document-id.ts";
 import {
   bucketParams,

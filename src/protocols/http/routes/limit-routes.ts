@@ -11,7 +11,7 @@ import {
   limitNames,
 } from "../../../engine/limits/limit-names.ts";
 import type { LimitName } from "../../../engine/limits/limit-names.ts";
-import { visibleLimits } from "../../../engine/operations/limits-for.ts";
+import { visibleLimits } from "../../../engine/operations/visible-limits.ts";
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { HttpBackend } from "../route.ts";
 import { jsonResponse, limitsPath, ok, route, routeGroup } from "../route.ts";

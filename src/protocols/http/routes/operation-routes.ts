@@ -17,7 +17,7 @@ import {
 } from "../route.ts";
 import { array, boolean, integer, number, object, optional, string } from "../schema.ts";
 import type { Schema } from "../schema.ts";
-import { ReusedBufferBody } from "../lent-body.ts";
+import { ReusedBufferBody } from "../reused-buffer-body.ts";
 
 const text = string().json;
 const Ready = object({ ready: boolean(), reason: optional(string()) });

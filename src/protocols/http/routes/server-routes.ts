@@ -2,7 +2,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
-import { serverStatisticsRequest } from "../../../engine/auth/figures-request.ts";
+import { serverStatisticsRequest } from "../../../engine/auth/statistics-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { HttpBackend } from "../route.ts";
 import { jsonResponse, ok, route, routeGroup } from "../route.ts";

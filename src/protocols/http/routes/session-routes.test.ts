@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { finished } from "node:stream/promises";
 import { basicAuthHeaders, BrowserPage } from "../../../../test/support/browser.ts";
-import { startInProcessServer } from "../../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../../test/support/in-process-server.ts";
 
 const protection = { requirepass: "secret" };
 

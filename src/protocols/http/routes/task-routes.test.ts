@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BrowserPage } from "../../../../test/support/browser.ts";
-import { startInProcessServer } from "../../../../test/support/whole-server.ts";
+import { startInProcessServer } from "../../../../test/support/in-process-server.ts";
 
 test("/tasks and its former name /jobs reach the same tasks", async (t) => {
   const page = new BrowserPage((await startInProcessServer(t)).http);

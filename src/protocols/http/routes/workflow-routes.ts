@@ -8,7 +8,7 @@ import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import type { WorkflowRun } from "../../../engine/library/workflows-api.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { hiddenText, maySeePayloads } from "../../../engine/operations/payload-rights.ts";
+import { hiddenText, maySeePayloads } from "../../../engine/operations/payload-permissions.ts";
 import {
   checkWorkflowName,
   workflowStorageName,
@@ -24,8 +24,8 @@ import type { HttpBackend } from "../route.ts";
 import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { anything, array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import { guardedStore } from "../workflows/guarded-store.ts";
-import { workflowPermissions } from "../workflows/workflow-needs.ts";
-import type { WorkflowAction } from "../workflows/workflow-needs.ts";
+import { workflowPermissions } from "../workflows/workflow-permissions.ts";
+import type { WorkflowAction } from "../workflows/workflow-permissions.ts";
 import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
 import { publishBytesMax } from "./publish-routes.ts";
 

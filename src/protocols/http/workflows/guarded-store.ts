@@ -6,8 +6,8 @@ import { must } from "../../../base/assert.ts";
 import type { Database } from "../../../engine/library/database-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { authorizeOperation } from "../../../engine/operations/gate.ts";
-import type { OperationCaller } from "../../../engine/operations/gate.ts";
+import { authorizeOperation } from "../../../engine/operations/authorize.ts";
+import type { OperationCaller } from "../../../engine/operations/authorize.ts";
 import type { OperationArguments, Operation } from "../../../engine/operations/operation.ts";
 import type { JobStore, JobTransaction } from "../../../jobs/job-store.ts";
 

@@ -8,18 +8,18 @@ import { statisticsRule } from "../../../engine/auth/roles.ts";
 import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { commandScope, withAccessDetails } from "../access.ts";
 import type { CommandCall, CommandDefinitions, OperationCall } from "../command.ts";
-import { replyWithCursor } from "../cursors/answer-with-cursor.ts";
+import { replyWithCursor } from "../cursors/reply-with-cursor.ts";
 import { QueryBatchSource } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
-import type { CommandReply } from "../request/answer.ts";
+import type { CommandReply } from "../request/reply.ts";
 import { aggregateArguments, aggregateRequest } from "../request/aggregate-request.ts";
 import { FieldReader } from "../request/fields.ts";
 import { openChangeStream, STREAM_WAIT_MS } from "./change-streams.ts";
 import { explainQuery } from "./explain.ts";
-import { runRemainingStages } from "./further-stages.ts";
+import { runRemainingStages } from "./remaining-stages.ts";
 import { serverInfoStages } from "./special-stages.ts";
 
 /** The name of the first stage, with its argument. */

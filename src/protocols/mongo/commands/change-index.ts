@@ -7,7 +7,7 @@ import type {
   IndexInfo,
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandCall } from "../command.ts";
 import { FieldReader } from "../request/fields.ts";

@@ -2,7 +2,7 @@
 import { isDocument, Timestamp } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { notSupportedOnViewError } from "../../../engine/documents/view-definition.ts";
 import { topLevelValue } from "../../../mql/mql-document.ts";
 import { invalidChoiceError, mqlError } from "../../../mql/mql-error.ts";
@@ -13,7 +13,7 @@ import { ChangeStream, checkChangeStreamStages } from "../cursors/change-stream.
 import type { ChangeEventOptions } from "../cursors/change-stream.ts";
 import { FieldReader } from "../request/fields.ts";
 import { isViewInfo } from "../view-options.ts";
-import { runRemainingStages } from "./further-stages.ts";
+import { runRemainingStages } from "./remaining-stages.ts";
 
 /** How long getMore waits for changes if the client sets no maxTimeMS. */
 export const STREAM_WAIT_MS = 1000;

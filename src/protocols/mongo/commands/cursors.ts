@@ -8,9 +8,9 @@ import type { CommandCall, CommandDefinitions } from "../command.ts";
 import type { CursorBatch, CursorWait } from "../cursors/batch-source.ts";
 import { ChangeStream } from "../cursors/change-stream.ts";
 import type { OpenCursor } from "../cursors/cursors.ts";
-import { checkCollectionExists } from "../cursors/read-collection.ts";
-import { cursorReply } from "../request/answer.ts";
-import type { CommandReply } from "../request/answer.ts";
+import { checkCollectionExists } from "../cursors/collection-identity.ts";
+import { cursorReply } from "../request/reply.ts";
+import type { CommandReply } from "../request/reply.ts";
 import { toChangeStreamError, toSnapshotError } from "../request/failure.ts";
 import { readMaxTimeMs } from "../request/query-options.ts";
 

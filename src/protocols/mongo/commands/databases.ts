@@ -4,15 +4,15 @@ import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
-import { mapInOrder } from "../../../engine/documents/soon.ts";
+import { mapInOrder } from "../../../engine/documents/maybe-promise.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { databaseOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
-import { bsonInteger } from "../request/answer.ts";
+import { bsonInteger } from "../request/reply.ts";
 import { checkDatabaseName } from "../request/names.ts";
-import { databaseStatistics } from "./figures.ts";
+import { databaseStatistics } from "./statistics.ts";
 
 const filterContext = { now: 0 };
 

@@ -9,11 +9,11 @@ import type {
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { invalidChoiceError, mqlError } from "../../../mql/mql-error.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { aggregateRequest } from "../request/aggregate-request.ts";
-import { bsonInteger } from "../request/answer.ts";
-import type { CommandReply } from "../request/answer.ts";
+import { bsonInteger } from "../request/reply.ts";
+import type { CommandReply } from "../request/reply.ts";
 import { CommandArguments } from "../request/arguments.ts";
 import { countSkipAndLimit, countRequest, findRequest } from "../request/find-request.ts";
 import { requireCollectionName } from "../request/names.ts";

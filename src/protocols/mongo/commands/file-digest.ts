@@ -6,7 +6,7 @@ import type { DocumentCursor } from "../../../engine/documents/documents-api.ts"
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
-import type { CommandReply } from "../request/answer.ts";
+import type { CommandReply } from "../request/reply.ts";
 
 /** The maximum number of GridFS chunks read at a time. */
 const CHUNKS_MAX = 16;

@@ -8,15 +8,15 @@ import type {
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { collectionOperation } from "../access.ts";
 import type { CommandDefinitions } from "../command.ts";
-import { writeDocument } from "../request/answer.ts";
-import type { CommandReply } from "../request/answer.ts";
+import { writeDocument } from "../request/reply.ts";
+import type { CommandReply } from "../request/reply.ts";
 import type { CommandArguments } from "../request/arguments.ts";
 import { isInternalError } from "../request/failure.ts";
 import { requireCollectionName } from "../request/names.ts";
-import { retryableStatementId } from "../request/once.ts";
+import { retryableStatementId } from "../request/retryable-statement.ts";
 import { queryOptions } from "../request/query-options.ts";
 import { readUpdateSpec } from "./writes.ts";
 

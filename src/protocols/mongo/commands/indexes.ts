@@ -12,17 +12,17 @@ import { searchIndexNameOf } from "../../../models/documents/vector/vector-index
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { collectionOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
-import { replyWithCursor } from "../cursors/answer-with-cursor.ts";
+import { replyWithCursor } from "../cursors/reply-with-cursor.ts";
 import { ArrayBatchSource } from "../cursors/batch-source.ts";
-import type { CommandReply } from "../request/answer.ts";
+import type { CommandReply } from "../request/reply.ts";
 import { FieldReader } from "../request/fields.ts";
 import { describeIdIndex, describeIndex } from "../describe-definitions.ts";
 import { requireCollectionName } from "../request/names.ts";
 import { readMaxTimeMs } from "../request/query-options.ts";
-import { isHiddenTtlIndex, isTimeseries } from "../expiring.ts";
+import { isHiddenTtlIndex, isTimeseries } from "../collection-expiry.ts";
 import { searchIndexCommands } from "./search-indexes.ts";
 
 /** Index options that are stored and returned, but have no effect. */

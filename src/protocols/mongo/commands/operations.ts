@@ -14,7 +14,7 @@ import { serverOperation } from "../access.ts";
 import { MongoClient } from "../client.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import type { MongoServer } from "../mongo-server.ts";
-import { bsonInteger } from "../request/answer.ts";
+import { bsonInteger } from "../request/reply.ts";
 
 /** The value of the `op` field for each command. Commands that are not listed have "command". */
 const kinds: ReadonlyMap<string, string> = new Map([

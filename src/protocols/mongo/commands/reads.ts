@@ -12,16 +12,16 @@ import { encodeInSteps, isLargeValue } from "../../../mql/large-values.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { sortedInSteps } from "../../../mql/sorted-runs.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { cappedLimits } from "../../../models/documents/capped.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { collectionOperation } from "../access.ts";
 import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
-import { replyWithCursor } from "../cursors/answer-with-cursor.ts";
+import { replyWithCursor } from "../cursors/reply-with-cursor.ts";
 import { QueryBatchSource, ArrayBatchSource } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
 import { TailableBatchSource } from "../cursors/tailing-documents.ts";
-import { bsonInteger } from "../request/answer.ts";
+import { bsonInteger } from "../request/reply.ts";
 import {
   countSkipAndLimit,
   countRequest,

@@ -10,7 +10,7 @@ import { sumStatistics } from "../../../sharding/documents/divided-reads.ts";
 import { serverOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { describeRole, rolesOf } from "../login/roles.ts";
-import { bsonInteger } from "../request/answer.ts";
+import { bsonInteger } from "../request/reply.ts";
 import { countsDocument } from "../traffic.ts";
 import { DOCUMENT_BYTES_MAX } from "./hello.ts";
 import { replicaSetStatus } from "./replica-set.ts";

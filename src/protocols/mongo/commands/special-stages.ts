@@ -7,7 +7,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CommandCall } from "../command.ts";
 import { FieldReader } from "../request/fields.ts";
-import { collectionStatistics } from "./figures.ts";
+import { collectionStatistics } from "./statistics.ts";
 import { describeSession, sessionIdOf, sessionIdPrefix } from "../sessions/session-id.ts";
 import { visibleIndexSpecs } from "./indexes.ts";
 import { operationsInProgress } from "./operations.ts";

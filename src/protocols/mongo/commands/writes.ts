@@ -8,14 +8,14 @@ import type {
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { collectionOperation } from "../access.ts";
 import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
-import type { CommandReply } from "../request/answer.ts";
+import type { CommandReply } from "../request/reply.ts";
 import { limitErrInfoSize } from "../request/failure.ts";
 import type { FieldReader } from "../request/fields.ts";
 import { requireCollectionName } from "../request/names.ts";
-import { retryableStatementId } from "../request/once.ts";
+import { retryableStatementId } from "../request/retryable-statement.ts";
 import { readMaxTimeMs } from "../request/query-options.ts";
 import { RawFieldReader } from "../request/raw-fields.ts";
 import { batchWrites, runBatch } from "../request/batches.ts";

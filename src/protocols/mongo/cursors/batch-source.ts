@@ -1,7 +1,7 @@
 /** The sources from which cursors read their batches of documents. */
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { DocumentCursor, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 
 /** The maximum total size of the documents in one reply. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;

@@ -8,7 +8,7 @@ import type { Random } from "../../../ports/random.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { CursorRegistry } from "../../cursors/cursor-registry.ts";
 import type { BatchSource } from "./batch-source.ts";
-import type { CollectionIdentity } from "./read-collection.ts";
+import type { CollectionIdentity } from "./collection-identity.ts";
 
 const CURSORS_MAX = 10_000;
 export const CURSOR_IDLE_MS = 600_000;

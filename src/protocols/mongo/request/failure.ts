@@ -10,7 +10,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { isQuotaRefusal } from "../../../engine/limits/subject.ts";
 import { codeNameOf, mongoCodeOf, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
-import { okFalse } from "./answer.ts";
+import { okFalse } from "./reply.ts";
 
 /** The MongoDB code to use for an error that does not carry one. */
 const codesOf: Readonly<Record<ErrorCode, number>> = {

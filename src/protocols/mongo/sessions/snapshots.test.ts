@@ -5,8 +5,8 @@ import {
   BucketShards,
   cursorIdOf,
   keyedDocuments,
-} from "../../../../test/support/spread-buckets.ts";
-import type { PlainDocument } from "../../../../test/support/spread-buckets.ts";
+} from "../../../../test/support/sharded-buckets.ts";
+import type { PlainDocument } from "../../../../test/support/sharded-buckets.ts";
 import { Timestamp } from "../../../bson/types.ts";
 import { BucketCatalog } from "../../../models/documents/catalog.ts";
 import { isBlockedByMove } from "../../../models/documents/placement.ts";

@@ -7,7 +7,7 @@ import { isNoOpRule } from "../../../engine/auth/absent-commands.ts";
 import type { Denial } from "../../../engine/auth/access-request.ts";
 import { beginExclusiveRequest } from "../../../engine/auth/exclusive-request.ts";
 import { eventOperationsByAclName } from "../../../engine/operations/event-operations.ts";
-import { firstDenial } from "../../../engine/operations/gate.ts";
+import { firstDenial } from "../../../engine/operations/authorize.ts";
 import type { AclRules } from "../../../engine/auth/rule-set.ts";
 import { describeAccess, describeRoles, describeKeyRule } from "../../../engine/auth/rules.ts";
 import type { AclCommandCatalog } from "../../../engine/auth/rules.ts";

@@ -4,7 +4,7 @@ import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { KeyWaitRequest } from "../../../engine/keys/key-waiters.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
-import { isOutcomeUnknown } from "../../../sharding/links/own-shard.ts";
+import { isOutcomeUnknown } from "../../../sharding/links/local-shard.ts";
 import { checkAccess } from "../access.ts";
 import { commandKeys } from "../command-keys.ts";
 import type { RespClient } from "../command.ts";

@@ -29,7 +29,7 @@ import type { RespClient } from "../command.ts";
 import { EventFeeds } from "../event-feeds.ts";
 import { errorText, ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { ArgumentReader } from "../words.ts";
+import { ArgumentReader } from "../argument-reader.ts";
 import { defineCommands, isKeyword } from "./arguments.ts";
 
 export const consumerCommands = defineCommands(

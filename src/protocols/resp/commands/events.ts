@@ -19,8 +19,8 @@ import { withoutUndefined } from "../../../base/without-undefined.ts";
 import {
   checkDuplicatePrediction,
   DuplicatePredictor,
-} from "../../../engine/events/expected-ids.ts";
-import type { DuplicatePrediction } from "../../../engine/events/expected-ids.ts";
+} from "../../../engine/events/duplicate-prediction.ts";
+import type { DuplicatePrediction } from "../../../engine/events/duplicate-prediction.ts";
 import type { PublishOptions } from "../../../engine/events/publish-api.ts";
 import { checkPublishOptions, isReplacing } from "../../../engine/events/publish-options.ts";
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
@@ -36,7 +36,7 @@ import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { ArgumentReader } from "../words.ts";
+import { ArgumentReader } from "../argument-reader.ts";
 import { writeIntegerEntry, writeEvent } from "../write-event.ts";
 
 /** The approximate storage overhead of one event. */

@@ -5,12 +5,12 @@
  *   EVENT.PROGRESS delivery text
  *   EVENT.RESULT topic id [BLOCK ms] [UPDATES n]
  */
-import { maySeePayloads, redactResult } from "../../../engine/operations/payload-rights.ts";
+import { maySeePayloads, redactResult } from "../../../engine/operations/payload-permissions.ts";
 import type { EventResult } from "../../../models/events/results/event-results.ts";
 import type { RespClient } from "../command.ts";
 import { unblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { ArgumentReader } from "../words.ts";
+import { ArgumentReader } from "../argument-reader.ts";
 import { defineCommands } from "./arguments.ts";
 import { ignoreNotFound } from "./consumers.ts";
 import { blockTimeoutMs } from "./take.ts";

@@ -1,12 +1,12 @@
 /** Implements EVAL, EVALSHA, FCALL, their read-only forms, and SCRIPT. */
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
-import { RowsLockedError } from "../../../shard/spread.ts";
+import { RowsLockedError } from "../../../shard/cross-shard-hooks.ts";
 import { numKeysSpec } from "../command-keys.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
-import { needsOtherShards, OtherShardError } from "../routing/script-places.ts";
+import { needsOtherShards, OtherShardError } from "../routing/script-locality.ts";
 import { scriptCallOf, writeResult } from "../scripts/evaluation.ts";
 import { ScriptCommands } from "../scripts/script-commands.ts";
 import { withSubcommands } from "../subcommands.ts";

@@ -18,7 +18,7 @@ import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { SeriesFeeds } from "../series-feeds.ts";
-import { ArgumentReader } from "../words.ts";
+import { ArgumentReader } from "../argument-reader.ts";
 import { defineCommands } from "./arguments.ts";
 
 export const seriesCommands = defineCommands(

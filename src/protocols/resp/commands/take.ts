@@ -13,7 +13,7 @@ import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { RespClient } from "../command.ts";
 import { syntaxError, unblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { ArgumentReader } from "../words.ts";
+import { ArgumentReader } from "../argument-reader.ts";
 import { writeEvent } from "../write-event.ts";
 import { defineCommands } from "./arguments.ts";
 

@@ -19,7 +19,7 @@ import { isBson, parseNewDocument, writeIds } from "./document-forms.ts";
 import { parseIndexSchema } from "./index-schema.ts";
 import type { RequestedIndex } from "./index-schema.ts";
 import { documentServiceOf, findBucket, parseBucketName, openBucket } from "./open-bucket.ts";
-import { andThen, expectSync } from "../../../engine/documents/soon.ts";
+import { andThen, expectSync } from "../../../engine/documents/maybe-promise.ts";
 
 /** The only shard id that the SHARDS option accepts, because the server places buckets itself. */
 const SHARD = 0;

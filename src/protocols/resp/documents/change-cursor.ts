@@ -11,12 +11,12 @@ import {
 import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
-import { LookaheadCursor } from "./ahead-cursor.ts";
+import { LookaheadCursor } from "./lookahead-cursor.ts";
 import type { CursorBatch, BucketCursor } from "./bucket-cursors.ts";
 import { withBucketErrors } from "./bucket-errors.ts";
 import { writeIds } from "./document-forms.ts";
 import { waitForWriteAdmission } from "../command-writes.ts";
-import { andThen, expectSync } from "../../../engine/documents/soon.ts";
+import { andThen, expectSync } from "../../../engine/documents/maybe-promise.ts";
 import type { DocumentsCursorOptions } from "./find.ts";
 import { isReplyError, ReplyError } from "../reply-error.ts";
 import { portableError } from "../transaction-failure.ts";

@@ -17,7 +17,7 @@ import { buildFindRequest, parseQueryArgument, truncatedJson } from "./find.ts";
 import { toBucketIndexName, primaryIndexName } from "./index-names.ts";
 import { openBucket } from "./open-bucket.ts";
 import { queryOptionNames } from "./queries.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 
 const PLANNER_VERSION = 1;
 

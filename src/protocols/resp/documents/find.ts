@@ -13,14 +13,14 @@ import { compileSort } from "../../../mql/compile-sort.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
-import { LookaheadCursor } from "./ahead-cursor.ts";
+import { LookaheadCursor } from "./lookahead-cursor.ts";
 import type { CursorBatch, BucketCursor } from "./bucket-cursors.ts";
 import { withBucketErrors } from "./bucket-errors.ts";
 import type { BucketOptions, SortBy } from "./bucket-options.ts";
 import { translateBucketFilter } from "./bucket-filter.ts";
 import { parseDocumentArgument, formatAsJson, writeDocument } from "./document-forms.ts";
 import type { OpenBucket } from "./open-bucket.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 
 /** The maximum length of a filter in the output of BUCKET.CURSORS. */
 const QUERY_LENGTH_MAX = 1_000;

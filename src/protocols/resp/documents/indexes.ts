@@ -2,7 +2,7 @@
 import { isArray, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { IndexInfo, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
 import { vectorIndexOf } from "../../../models/documents/vector/vector-index.ts";
 import type { RespClient } from "../command.ts";

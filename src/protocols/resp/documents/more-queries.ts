@@ -28,7 +28,7 @@ import type { Query } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { replyWithFirstBatch } from "./queries.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 
 const everything: Query = { filter: new Map(), text: "{}" };
 

@@ -28,7 +28,7 @@ import type { FindArguments, Query, BatchTransform } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { waitForWriteAdmission } from "../command-writes.ts";
-import { andThen, mapInOrder } from "../../../engine/documents/soon.ts";
+import { andThen, mapInOrder } from "../../../engine/documents/maybe-promise.ts";
 
 export const queryOptionNames: readonly BucketOptionName[] = [
   "SORTBY",

@@ -29,7 +29,7 @@ import { bucketProjection } from "./bucket-projection.ts";
 import { parseDocumentArgument, writeDocument } from "./document-forms.ts";
 import { collationFor } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
-import { andThen } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 
 const TOP = 10;
 const TOP_MAX = 10_000;

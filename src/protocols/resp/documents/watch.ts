@@ -16,7 +16,7 @@ import type { RespClient } from "../command.ts";
 import { argumentAt } from "../commands/arguments.ts";
 import { unblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { ArgumentReader } from "../words.ts";
+import { ArgumentReader } from "../argument-reader.ts";
 import { withBucketErrors } from "./bucket-errors.ts";
 import { writeDocument } from "./document-forms.ts";
 import { documentServiceOf, openBucket } from "./open-bucket.ts";

@@ -3,23 +3,23 @@
  * or across shards. It owns the state that RESET or a disconnect discards, and stops commands that
  * were still waiting at that moment.
  */
-import { isOutcomeUnknown } from "../../../sharding/links/own-shard.ts";
+import { isOutcomeUnknown } from "../../../sharding/links/local-shard.ts";
 import { outdatedMapMessage, outdatedMapError } from "../../../sharding/placement/routes.ts";
 import type { CountedCommand, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
 import { processEndedMessage } from "./forwarder.ts";
-import { RoutingContext } from "./parts.ts";
-import type { RoutingHost } from "./parts.ts";
-import { isWrite } from "./places.ts";
+import { RoutingContext } from "./routing-context.ts";
+import type { RoutingHost } from "./routing-context.ts";
+import { isWrite } from "./command-routes.ts";
 import { runAfterHolds } from "./run-after-holds.ts";
 import {
   runWhenAdmitted,
   connectionClosedError,
   canSkipAdmission,
   localWritesSettled,
-} from "./run-here.ts";
+} from "./run-locally.ts";
 import { Watches } from "./watches.ts";
 
 type Done = void | Promise<void>;

@@ -8,7 +8,7 @@ import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import type { Script } from "../../../engine/scripts/script.ts";
 import type { CommandLookup, RespClient, SentCommand } from "../command.ts";
 import { keyAt } from "../commands/arguments.ts";
-import { isPublish, routeOfCommand } from "./places.ts";
+import { isPublish, routeOfCommand } from "./command-routes.ts";
 
 const declared = String.raw`KEYS\[[\w +*-]{1,40}\]`;
 const commandCall = new RegExp(

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../../test/support/spread-topics.ts";
+import { TopicShards } from "../../../../test/support/sharded-topics.ts";
 import { seeds } from "../../../../test/support/torture.ts";
 import { must } from "../../../base/assert.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";

@@ -11,8 +11,8 @@
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
-import { DuplicatePredictor } from "../../../engine/events/expected-ids.ts";
-import type { DuplicatePrediction } from "../../../engine/events/expected-ids.ts";
+import { DuplicatePredictor } from "../../../engine/events/duplicate-prediction.ts";
+import type { DuplicatePrediction } from "../../../engine/events/duplicate-prediction.ts";
 import { isReplacing } from "../../../engine/events/publish-options.ts";
 import type { AddedChange, RoutedChanges } from "../../../sharding/topics/routed-changes.ts";
 import { topicNameOf } from "../../../sharding/topics/topic-change.ts";
@@ -29,8 +29,8 @@ import {
 } from "../commands/events.ts";
 import { errorText } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import type { RoutingContext } from "./parts.ts";
-import { captureReply } from "./run-here.ts";
+import type { RoutingContext } from "./routing-context.ts";
+import { captureReply } from "./run-locally.ts";
 
 export class DeferredCommand {
   readonly #parts: RoutingContext;

@@ -2,7 +2,7 @@
 import { globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import { allSettledOrThrow } from "../../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../../engine/common/all-settled-or-throw.ts";
 import type { KeyListSlice } from "../../../sharding/transactions/key-operations.ts";
 import { LockPlan, sliceAcrossShards } from "../../../sharding/keys/several-keys.ts";
 import { keyTypes } from "../../../models/keys/header.ts";
@@ -11,8 +11,8 @@ import { matchesScanOptions, parseScanRequest } from "../commands/scan.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { errorOfReply } from "../transaction-failure.ts";
 import { mergeInfo } from "./merge-info.ts";
-import type { RoutingContext } from "./parts.ts";
-import { isWrite, fullCommandName } from "./places.ts";
+import type { RoutingContext } from "./routing-context.ts";
+import { isWrite, fullCommandName } from "./command-routes.ts";
 import { replyBytes, firstError, replyElements, replyNumber } from "./read-reply.ts";
 
 interface Merging {

@@ -7,9 +7,9 @@ import type { Coordinator } from "../../../sharding/transactions/coordinator.ts"
 import type { Shards } from "../../../sharding/shards.ts";
 import type { ReplyPlaceholder, RespClient, SentCommand } from "../command.ts";
 import { CommandOrder } from "./command-order.ts";
-import type { BatchKind } from "./guest.ts";
-import type { SessionProxy, CommandBatchOptions, ReplyWaiter } from "./remote-guest.ts";
-import { reasonProcessDown } from "../../../sharding/links/own-shard.ts";
+import type { BatchKind } from "./proxied-session.ts";
+import type { SessionProxy, CommandBatchOptions, ReplyWaiter } from "./session-proxy.ts";
+import { reasonProcessDown } from "../../../sharding/links/local-shard.ts";
 
 /** The limits on the number and size of in-flight commands. Beyond them, the next command waits. */
 const COMMANDS_MAX = 1024;

@@ -1,8 +1,8 @@
 /** Decides which commands must delay their key notifications. See notification-holds.ts. */
 import type { CommandGroup, SentCommand } from "../command.ts";
-import type { RoutingContext } from "./parts.ts";
-import { isWrite, keyNames } from "./places.ts";
-import { hasNamespace } from "./run-here.ts";
+import type { RoutingContext } from "./routing-context.ts";
+import { isWrite, keyNames } from "./command-routes.ts";
+import { hasNamespace } from "./run-locally.ts";
 
 /** No blocking command waits for keys of these types. */
 const neverAwaited: ReadonlySet<CommandGroup> = new Set(["string", "hash", "set", "hyperloglog"]);

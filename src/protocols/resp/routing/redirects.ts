@@ -4,7 +4,7 @@ import type { SlotMap } from "../../../cluster/slot-map.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { localEndpoint } from "../known-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
-import { keyArguments, routeOfCommand } from "./places.ts";
+import { keyArguments, routeOfCommand } from "./command-routes.ts";
 
 /** Whether the client sends each command to the shard of its keys. */
 export function usesClientSideRouting({ server, attributes }: RespClient): boolean {

@@ -1,11 +1,11 @@
 /**
  * Chooses how EXEC runs in a sharded database. A queue that needs only one shard runs there as a
- * single operation. Any other queue runs as a cross-shard transaction (spread-exec.ts), and so does
- * a queue whose scripts or events turn out to need more shards.
+ * single operation. Any other queue runs as a cross-shard transaction (cross-shard-exec.ts), and so
+ * does a queue whose scripts or events turn out to need more shards.
  */
 import { isCronosError } from "../../../base/errors.ts";
-import { DiscoveredLocks } from "../../../sharding/keys/found-locks.ts";
-import { reasonNamespacesChanged } from "../../../sharding/links/own-shard.ts";
+import { DiscoveredLocks } from "../../../sharding/keys/discovered-locks.ts";
+import { reasonNamespacesChanged } from "../../../sharding/links/local-shard.ts";
 import type { CountedCommand } from "../command.ts";
 import type { MultiQueue } from "../multi-queue.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -14,9 +14,9 @@ import { withFinally } from "./command-executor.ts";
 import type { CommandExecutor, CrossShardHandler } from "./command-executor.ts";
 import { processEndedMessage } from "./forwarder.ts";
 import { checkSlots, usesClientSideRouting } from "./redirects.ts";
-import { connectionClosedError } from "./run-here.ts";
-import { OtherShardError, otherShardMessage } from "./script-places.ts";
-import { CrossShardExec } from "./spread-exec.ts";
+import { connectionClosedError } from "./run-locally.ts";
+import { OtherShardError, otherShardMessage } from "./script-locality.ts";
+import { CrossShardExec } from "./cross-shard-exec.ts";
 
 type Done = void | Promise<void>;
 

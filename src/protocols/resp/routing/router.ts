@@ -1,5 +1,5 @@
 /**
- * Runs each command of a client on the shard that has its data (places.ts).
+ * Runs each command of a client on the shard that has its data (command-routes.ts).
  *
  * Consecutive commands on keys are pipelined, as in Redis Cluster: each shard runs its commands in
  * order, and the replies keep the order of the requests. The same holds among commands on the
@@ -11,7 +11,7 @@
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { TransactionControl } from "../../../engine/sessions/session.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
-import type { CrossShardWaits } from "../../../sharding/keys/spread-waits.ts";
+import type { CrossShardWaits } from "../../../sharding/keys/cross-shard-waits.ts";
 import { isMapOutdated } from "../../../sharding/placement/routes.ts";
 import type {
   CommandRouter,
@@ -24,7 +24,7 @@ import { transactionRole } from "../in-transaction.ts";
 import { MultiQueue } from "../multi-queue.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
-import { BucketRouter, initCursorHomeShard } from "./bucket-places.ts";
+import { BucketRouter, initCursorHomeShard } from "./bucket-router.ts";
 import { CommandExecutor, withFinally } from "./command-executor.ts";
 import type { CrossShardHandler } from "./command-executor.ts";
 import { mayUseUndeclaredKeys } from "./confined-scripts.ts";
@@ -32,17 +32,17 @@ import { DeferredCommand } from "./deferred-command.ts";
 import { runInAllProcesses, runOnAllShards } from "./fan-out.ts";
 import { holdNotificationsIfOvertaking } from "./hold-if-overtaking.ts";
 import { checkAllNodesSupport } from "./new-commands.ts";
-import { MULTIPLE_SHARDS } from "./parts.ts";
-import type { RoutingHost } from "./parts.ts";
-import { isPublish, isWrite, fullCommandName, routeOfCommand } from "./places.ts";
-import type { CommandRoute } from "./places.ts";
+import { MULTIPLE_SHARDS } from "./routing-context.ts";
+import type { RoutingHost } from "./routing-context.ts";
+import { isPublish, isWrite, fullCommandName, routeOfCommand } from "./command-routes.ts";
+import type { CommandRoute } from "./command-routes.ts";
 import { checkSlots, usesClientSideRouting } from "./redirects.ts";
 import { routeExec } from "./route-exec.ts";
-import { localWritesSettled } from "./run-here.ts";
+import { localWritesSettled } from "./run-locally.ts";
 import { runCrossShardCommand } from "./split-commands.ts";
-import { runCrossShardBlocking } from "./spread-blocking.ts";
-import { sendScript, runCrossShardScript } from "./spread-script.ts";
-import { isLocalConsumerCommand, isDeferredToCommit, shardOfTopic } from "./topic-places.ts";
+import { runCrossShardBlocking } from "./cross-shard-blocking.ts";
+import { sendScript, runCrossShardScript } from "./cross-shard-script.ts";
+import { isLocalConsumerCommand, isDeferredToCommit, shardOfTopic } from "./topic-routes.ts";
 import { slotArgument } from "../commands/cluster.ts";
 
 export type RouterHost = RoutingHost;

@@ -19,9 +19,9 @@ import type {
 import { ReplySlab } from "../reply-writer.ts";
 import { ListeningServer } from "../resp-server.ts";
 import type { RespServerOptions } from "../resp-server.ts";
-import { ProxiedSession } from "./guest.ts";
-import type { CommandBatch } from "./guest.ts";
-import { SessionProxy } from "./remote-guest.ts";
+import { ProxiedSession } from "./proxied-session.ts";
+import type { CommandBatch } from "./proxied-session.ts";
+import { SessionProxy } from "./session-proxy.ts";
 import { Router } from "./router.ts";
 import type { RouterHost } from "./router.ts";
 import { SharedClients } from "./shared-clients.ts";

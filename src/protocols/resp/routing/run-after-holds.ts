@@ -6,8 +6,8 @@ import { must } from "../../../base/assert.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
-import { keyNames, routeOfCommand } from "./places.ts";
-import { hasNamespace, replyWriterFor } from "./run-here.ts";
+import { keyNames, routeOfCommand } from "./command-routes.ts";
+import { hasNamespace, replyWriterFor } from "./run-locally.ts";
 
 /** Runs a command. If it is a blocking command, its reply waits for the holds on its keys. */
 export function runAfterHolds(

@@ -3,20 +3,20 @@
  * transaction.
  *
  * Commands that treat each key independently are split by shard. Other commands, such as RENAME,
- * run their normal handler on rows fetched from the owning shards; see spread-work.ts.
+ * run their normal handler on rows fetched from the owning shards; see cross-shard-work.ts.
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { runPerShard, countAcrossShards, LockPlan } from "../../../sharding/keys/several-keys.ts";
-import { runAcrossShards } from "../../../sharding/keys/spread-work.ts";
+import { runAcrossShards } from "../../../sharding/keys/cross-shard-work.ts";
 import type { SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { scriptCallOf } from "../scripts/evaluation.ts";
-import type { RoutingContext } from "./parts.ts";
-import { isWrite, keyNames } from "./places.ts";
-import { hasNamespace, captureReply } from "./run-here.ts";
-import { runCrossShardScript } from "./spread-script.ts";
+import type { RoutingContext } from "./routing-context.ts";
+import { isWrite, keyNames } from "./command-routes.ts";
+import { hasNamespace, captureReply } from "./run-locally.ts";
+import { runCrossShardScript } from "./cross-shard-script.ts";
 
 /** A function that writes the reply after the transaction has ended. */
 type Ending = (reply: ReplyWriter) => void;

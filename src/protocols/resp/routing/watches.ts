@@ -7,9 +7,9 @@ import type { Key } from "../../../base/key.ts";
 import { runPerShard } from "../../../sharding/keys/several-keys.ts";
 import type { LockPlan } from "../../../sharding/keys/several-keys.ts";
 import type { SentCommand } from "../command.ts";
-import type { RoutingContext } from "./parts.ts";
+import type { RoutingContext } from "./routing-context.ts";
 import { firstError } from "./read-reply.ts";
-import type { SessionProxy } from "./remote-guest.ts";
+import type { SessionProxy } from "./session-proxy.ts";
 
 const unwatch = { name: Buffer.from("unwatch"), args: [] };
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DroppedSampleCounter } from "../drop-tally.ts";
+import { DroppedSampleCounter } from "../dropped-samples.ts";
 import { jsonEncoding } from "./messages.ts";
 import { OtlpLineConverter } from "./metric-lines.ts";
 

@@ -6,7 +6,7 @@ import { isCronosError } from "../../../../base/errors.ts";
 import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
 import { seriesKey } from "../../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "../convert-lines.ts";
-import type { DroppedSampleCounter } from "../drop-tally.ts";
+import type { DroppedSampleCounter } from "../dropped-samples.ts";
 import { invalidOtlp } from "./messages.ts";
 import type { OtlpEncoding, EncodedField } from "./messages.ts";
 import { fieldsOfPoint } from "./point-fields.ts";

@@ -3,7 +3,7 @@ import { isCronosError } from "../../../../base/errors.ts";
 import { normalizeToUtf8 } from "../../../../base/plain-text.ts";
 import { encodeBytesField, encodeVarintField } from "../../../../base/protobuf.ts";
 import { collectLines } from "../convert-lines.ts";
-import { DroppedSampleCounter } from "../drop-tally.ts";
+import { DroppedSampleCounter } from "../dropped-samples.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
 import { storeLinesCreatingDatabase, storeLines } from "../store-lines.ts";
 import { decompressBody } from "../write-routes.ts";

@@ -4,7 +4,7 @@ import { parseQuery } from "../../../../influxql/parse.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
 import { influxError } from "../influx-route.ts";
 import { collectLines, forEachTimeSliced } from "../convert-lines.ts";
-import { DroppedSampleCounter } from "../drop-tally.ts";
+import { DroppedSampleCounter } from "../dropped-samples.ts";
 import { storeLines } from "../store-lines.ts";
 import { writeErrorResponse } from "../write-routes.ts";
 import { encodeReadResponse, translateReadRequest } from "./remote-read.ts";

@@ -8,7 +8,7 @@ import type { Label, LabelMatcher, RemoteReadQuery, Sample } from "./messages.ts
 import { readRequestCodec, timeSeriesCodec } from "./messages.ts";
 import { staleSample } from "./stale-marker.ts";
 import { labelOfTag, tagOfLabel } from "./label-tags.ts";
-import { compareNames } from "../../../../engine/series/state/series-state.ts";
+import { compareNames } from "../../../../engine/series/state/statement-context.ts";
 
 /** The maximum size of a response before compression. */
 const RESPONSE_BYTES_MAX = 100_000_000;

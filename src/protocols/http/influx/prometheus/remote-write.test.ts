@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { hasCode } from "../../../../../test/support/test-shard.ts";
 import { encodeBytesField } from "../../../../base/protobuf.ts";
 import { collectLines } from "../convert-lines.ts";
-import { DroppedSampleCounter } from "../drop-tally.ts";
+import { DroppedSampleCounter } from "../dropped-samples.ts";
 import { timeSeriesCodec, writeRequestCodec } from "./messages.ts";
 import { samplesToLineProtocol } from "./remote-write.ts";
 

@@ -13,7 +13,7 @@ import { ProtobufReader, wireBytes, wireFixed64, wireVarint } from "../../../../
 import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
 import { seriesKey } from "../../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "../convert-lines.ts";
-import type { DroppedSampleCounter } from "../drop-tally.ts";
+import type { DroppedSampleCounter } from "../dropped-samples.ts";
 import { isStaleMarker } from "./stale-marker.ts";
 import { tagOfLabel } from "./label-tags.ts";
 

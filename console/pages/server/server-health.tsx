@@ -1,0 +1,66 @@
+/** Shows the server's health: disk, memory, event loop delay, connections and backups. */
+import { PropertyList, PollResult, Section } from "../../parts/layout.tsx";
+import { RelativeTime } from "../../parts/time.tsx";
+import { useApiPoll } from "../../state/poll.ts";
+import { hasPermission } from "../../state/session.ts";
+import { formatCount, formatDuration, plural, formatBytes } from "../../text/numbers.ts";
+
+const listeners: Readonly<Record<string, string>> = {
+  grpc: "gRPC",
+  http: "HTTP",
+  resp: "RESP",
+  mongo: "MongoDB",
+};
+
+export function ServerHealth({ title }: { readonly title: string }) {
+  const poll = useApiPoll("getServer", {}, 10_000);
+  const { value: stats } = useApiPoll("getStats", {}, 10_000);
+  if (!hasPermission("getServer")) return null;
+  return (
+    <Section title={title}>
+      <PollResult poll={poll}>
+        {({ disk, memory, eventLoopDelay: delay, logSync, connections, uptimeMs, ...backups }) => {
+          const open = Object.entries(connections).filter(([, value]) => value > 0);
+          const used = stats && `${formatBytes(stats.storeBytesOnDisk + stats.logBytes)} used`;
+          return (
+            <PropertyList
+              facts={[
+                [
+                  "Disk",
+                  [used, disk && `${formatBytes(disk.freeBytes)} free`].filter(Boolean).join(", "),
+                ],
+                [
+                  "Log",
+                  stats &&
+                    `${plural(stats.logSegments, "segment")}, ${formatBytes(stats.logBytes)}`,
+                ],
+                [
+                  "Disk sync",
+                  logSync &&
+                    `${formatDuration(logSync.p50Ms)}, p99 ${formatDuration(logSync.p99Ms)}`,
+                ],
+                [
+                  "Memory",
+                  `${formatBytes(memory.residentBytes)} of ${formatBytes(memory.totalBytes)}`,
+                ],
+                [
+                  "Event loop delay",
+                  `${formatDuration(delay.meanMs)}, at most ${formatDuration(delay.maxMs)}`,
+                ],
+                [
+                  "Connections",
+                  open
+                    .map(([name, value]) => `${formatCount(value)} ${listeners[name] ?? name}`)
+                    .join(", "),
+                ],
+                ["Last backup", backups.lastBackupAt && <RelativeTime at={backups.lastBackupAt} />],
+                ["Backup error", backups.backupFailure],
+                ["Uptime", formatDuration(uptimeMs)],
+              ]}
+            />
+          );
+        }}
+      </PollResult>
+    </Section>
+  );
+}

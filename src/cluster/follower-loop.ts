@@ -1,0 +1,97 @@
+/**
+ * The main loop of a follower. It applies the leader's log to the local rows, and serves them once
+ * they are complete and verified.
+ */
+import { assert } from "../base/assert.ts";
+import { isCronosError } from "../base/errors.ts";
+import type { CronosError } from "../base/errors.ts";
+import { logIndex } from "../base/ids.ts";
+import { StreamFollower } from "../log/jetstream/stream-follower.ts";
+import { Follower } from "../shard/follower.ts";
+import type { ApplyGate } from "./apply-gate.ts";
+import type { FollowerServers } from "./follower-servers.ts";
+import type { ClusterNodeOptions } from "./node-options.ts";
+import type { NodeRows } from "./node-rows.ts";
+
+export interface FollowerLoopParts {
+  readonly rows: NodeRows;
+  readonly servers: FollowerServers;
+  readonly gate: ApplyGate;
+  /** Called when the rows have been verified to match the history of the log stream. */
+  readonly onChecked: () => void;
+  readonly onEpoch: (epoch: number) => void;
+}
+
+export class FollowerLoop {
+  /** The follower that applies the records. It is set only while run() is running. */
+  follower: Follower | undefined;
+  readonly #options: ClusterNodeOptions;
+  readonly #parts: FollowerLoopParts;
+  #source: StreamFollower | undefined;
+  #flushError: string | undefined;
+
+  constructor(options: ClusterNodeOptions, parts: FollowerLoopParts) {
+    this.#options = options;
+    this.#parts = parts;
+  }
+
+  /** Resolves after stop(), or when the rows must be copied. Throws if they have diverged. */
+  async run(): Promise<void> {
+    const { clock, log: stream } = this.#options;
+    const { rows, servers, gate, onChecked, onEpoch } = this.#parts;
+    assert(this.follower === undefined, "Only one follower may apply records at a time");
+    assert(!rows.mustCopy, "Records must not be applied to discarded rows");
+    const { replica, history } = rows;
+    const onFlushError = (error: CronosError): void => this.#flushFailed(error);
+    const follower = new Follower({ ...this.#options, replica, history, onFlushError });
+    let stopServing: (() => void) | undefined;
+    const serve = (): void => {
+      if (rows.isChecked && rows.isWhole) stopServing ??= servers.serve(follower);
+    };
+    const onFound = (): void => {
+      if (rows.isChecked) return;
+      rows.isChecked = true;
+      onChecked();
+      serve();
+    };
+    const from = logIndex(replica.index + 1);
+    const source = new StreamFollower({ stream, clock, from, history, onFound });
+    this.follower = follower;
+    this.#source = source;
+    try {
+      while (!source.isClosed) {
+        serve();
+        for (const record of await source.next()) {
+          await follower.backpressure();
+          for (let held; (held = gate.before(record.index));) await held;
+          // Otherwise a flush could write rows that the saved history does not cover.
+          assert(record.index <= (history.newest?.index ?? 0), "Rows must not pass their history");
+          follower.apply(record);
+          gate.applied();
+          onEpoch(record.epoch);
+        }
+      }
+    } catch (error) {
+      if (!isCronosError(error, "OUT_OF_RANGE")) throw error;
+      // The next record has been trimmed from the log, so the rows must be copied again.
+      await rows.discard();
+    } finally {
+      this.follower = this.#source = undefined;
+      stopServing?.();
+      source.close();
+      await follower.close();
+    }
+  }
+
+  stop(): void {
+    this.#source?.close();
+    this.#parts.gate.open();
+  }
+
+  /** Reports a flush error only once, although the flush is retried every second. */
+  #flushFailed(error: CronosError): void {
+    if (error.message === this.#flushError) return;
+    this.#flushError = error.message;
+    this.#options.onError?.(error);
+  }
+}

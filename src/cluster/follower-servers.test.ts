@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { FollowerServers, noRows } from "./follower-servers.ts";
+
+test("FollowerServers closes a stopped server, even if it was stopped while starting", async () => {
+  const closed: boolean[] = [];
+  const errors: string[] = [];
+  const servers = new FollowerServers({
+    follow: async ({ isEmpty = false }) => ({ close: async () => void closed.push(isEmpty) }),
+    onError: ({ message }) => void errors.push(message),
+  });
+  servers.serve(noRows)();
+  const end = servers.serve({ ...noRows, isEmpty: false });
+  await new Promise(setImmediate);
+  assert.deepEqual(closed, [true]);
+  end();
+  await servers.closed();
+  assert.deepEqual(closed, [true, false]);
+  assert.deepEqual([...noRows.snapshot().range("", undefined)], []);
+
+  const failing = new FollowerServers({
+    follow: () => Promise.reject(new Error("No port")),
+    onError: ({ message }) => void errors.push(message),
+  });
+  failing.serve(noRows);
+  await failing.closed();
+  assert.equal(errors.length, 1);
+});

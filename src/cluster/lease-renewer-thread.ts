@@ -1,0 +1,52 @@
+/**
+ * Starts and controls the worker thread that renews the lease during stalls
+ * (server/lease-thread.ts).
+ */
+import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
+import type { MessagePort } from "node:worker_threads";
+import type { LeaseRenewal, BackgroundLeaseRenewer } from "./lease-claim.ts";
+import type { LeaseRenewerOptions } from "./nats-lease-renewer.ts";
+
+/**
+ * The message that the renewal thread receives with each beat. It is null when the lease has ended.
+ */
+export type LeaseBeatMessage = {
+  readonly held: LeaseRenewal;
+  readonly place: LeaseRenewerOptions;
+} | null;
+
+export class LeaseRenewerThread implements BackgroundLeaseRenewer {
+  readonly #worker: Worker;
+  readonly #port: MessagePort;
+  readonly #place: () => LeaseRenewerOptions;
+
+  constructor(program: string, place: () => LeaseRenewerOptions, warn?: (message: string) => void) {
+    // The port is polled and has no listener, because after a stall renewals must be read before
+    // any other event.
+    const { port1, port2 } = new MessageChannel();
+    this.#port = port1;
+    this.#place = place;
+    this.#worker = new Worker(program, { workerData: port2, transferList: [port2] });
+    this.#worker.on("error", (error) => {
+      warn?.(`The lease is no longer renewed during long operations: ${String(error)}`);
+    });
+    this.#worker.unref();
+  }
+
+  beat(held: LeaseRenewal | undefined): void {
+    const message: LeaseBeatMessage = held === undefined ? null : { held, place: this.#place() };
+    this.#port.postMessage(message, []);
+  }
+
+  renewed(): LeaseRenewal | undefined {
+    for (let newest: LeaseRenewal | undefined; ;) {
+      const received = receiveMessageOnPort(this.#port);
+      if (received === undefined) return newest;
+      newest = received.message as LeaseRenewal;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#worker.terminate();
+  }
+}

@@ -1,0 +1,39 @@
+/** The connection over which a StallWatchdog renews the lease. */
+import { connectNatsServer } from "../log/jetstream/connect-nats.ts";
+import type { NatsCredentials, NatsOptions } from "../log/jetstream/connect-nats.ts";
+import { NatsShardStream } from "../log/jetstream/nats-shard-stream.ts";
+import type { ShardStreamSettings } from "../log/jetstream/stream-config.ts";
+import type { SentHeartbeat } from "./nats-peers.ts";
+import type { LeaseRenewerConnection } from "./stall-watchdog.ts";
+
+/**
+ * The connection options of the lease renewal thread. They are plain data, so that they can be sent
+ * between threads.
+ */
+export interface LeaseRenewerOptions extends ShardStreamSettings, Omit<NatsOptions, "credentials"> {
+  /**
+   * The servers, starting with the one that the main thread uses. The thread connects to that
+   * server, so that the lease expires if it is cut off.
+   */
+  readonly servers: readonly [string, ...string[]];
+  readonly login: NatsCredentials | undefined;
+  readonly news: readonly SentHeartbeat[];
+}
+
+export async function connectLeaseRenewer(
+  place: LeaseRenewerOptions,
+): Promise<LeaseRenewerConnection> {
+  const { servers, login, news } = place;
+  const credentials = login && (() => login);
+  const connection = await connectNatsServer(servers, { ...place, credentials });
+  const tell = (): void => {
+    for (const { subject, data } of news) connection.publish(subject, data);
+  };
+  const close = () => connection.close();
+  try {
+    return { leases: await NatsShardStream.open(connection, place), repeatHeartbeat: tell, close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}

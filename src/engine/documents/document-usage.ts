@@ -1,0 +1,161 @@
+/**
+ * Tracks the resources of document queries: statistics for /metrics, query memory and idle cursors.
+ * When query memory runs out, the longest-idle cursor that holds memory is evicted.
+ */
+import { mqlError } from "../../mql/mql-error.ts";
+import { STAGE_BYTES_MAX } from "../../mql/pipeline/stage-memory.ts";
+import type { SharedMemoryBudget, SpillSettings } from "../../mql/query-context.ts";
+import type { ReadCounts } from "../../models/documents/plan/scan.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { noMetrics } from "../common/metrics.ts";
+import type { EngineMetrics } from "../common/metrics.ts";
+import type { EngineSettings } from "../common/settings.ts";
+import type { SpillFiles } from "../common/spill-files.ts";
+
+/** How long a cursor must be idle before it can be evicted. */
+export const CURSOR_EVICTION_IDLE_MS = 5_000;
+/**
+ * Counters are flushed to the metrics at this value, so that they remain V8's fast small integers.
+ */
+const COUNTER_FLUSH_THRESHOLD = 2 ** 30;
+/** The fraction of total query memory above which a sort or stage spills to disk. */
+const SPILL_PART = 1 / 8;
+/** When this fraction of total query memory is in use, every query spills as early as it can. */
+const SCARCE_PART = 1 / 2;
+
+/** A cursor that is waiting for its client's next read. */
+export interface IdleCursor {
+  /** The bytes of shared query memory that the cursor holds. */
+  readonly heldBytes: number;
+  /** Frees the cursor's resources. The client's next read throws `reason`. */
+  endWith(reason: Error): void;
+}
+
+export interface DocumentUsageParts {
+  readonly clock: Clock;
+  /** The shared query memory, which buffered results count against. */
+  readonly memory?: (SharedMemoryBudget & { readonly held?: number }) | undefined;
+  readonly spillFiles?: SpillFiles | undefined;
+  readonly settings?: Pick<EngineSettings, "queryMemoryBytes"> | undefined;
+  readonly metrics?: EngineMetrics | undefined;
+}
+
+export class DocumentUsage {
+  /** Counters that all reads increment directly, because they do so on their hottest path. */
+  readonly examined: ReadCounts = { keys: 0, documents: 0 };
+  readonly metrics: EngineMetrics;
+  /** The open change feeds. */
+  readonly watches = new Set<{ readonly nextNumber: number }>();
+  readonly #clock: Clock;
+  readonly #memory: DocumentUsageParts["memory"];
+  readonly #spillFiles: SpillFiles | undefined;
+  #stageBytesMax = STAGE_BYTES_MAX;
+  #spilling: SpillSettings | undefined;
+  /** The idle cursors, oldest first, with the monotonic time of their last read. */
+  readonly #idleCursors = new Map<IdleCursor, number>();
+
+  constructor({ clock, memory, spillFiles, settings, metrics = noMetrics }: DocumentUsageParts) {
+    this.#clock = clock;
+    this.#memory = memory;
+    this.#spillFiles = spillFiles;
+    if (settings !== undefined) this.changeSettings(settings);
+    this.metrics = metrics;
+    memory?.onFull?.(() => this.#evictIdleCursor());
+  }
+
+  changeSettings({ queryMemoryBytes }: Pick<EngineSettings, "queryMemoryBytes">): void {
+    this.#stageBytesMax = shareOfStage(queryMemoryBytes);
+    const files = this.#spillFiles;
+    const bytesMax = queryMemoryBytes || Number.POSITIVE_INFINITY;
+    this.#spilling = files && {
+      afterBytes: Math.min(STAGE_BYTES_MAX, bytesMax * SPILL_PART),
+      isMemoryScarce: () => (this.#memory?.held ?? 0) > bytesMax * SCARCE_PART,
+      open: () => files.create(),
+    };
+  }
+
+  get openCursors(): number {
+    return this.#idleCursors.size;
+  }
+
+  /** Returns a wrapper of the shared query memory that tracks one cursor's share. */
+  memoryOfCursor(allowsDisk = true): CursorMemory | undefined {
+    const spilling = allowsDisk ? this.#spilling : "refused";
+    return this.#memory && new CursorMemory(this.#memory, this.#stageBytesMax, spilling);
+  }
+
+  /**
+   * Counts documents that were returned to a client, and registers the cursor as idle if one is
+   * given.
+   */
+  recordReturned(documents: number, unread?: IdleCursor): void {
+    if (documents > 0) this.metrics.count("documentsReturned", documents);
+    if (unread !== undefined) this.#idleCursors.set(unread, this.#clock.monotonic());
+    if (this.examined.documents + this.examined.keys > COUNTER_FLUSH_THRESHOLD)
+      this.flushExamined();
+  }
+
+  /** Removes a cursor from the idle list because it is being read or was closed. */
+  removeIdle(cursor: IdleCursor): void {
+    this.#idleCursors.delete(cursor);
+  }
+
+  flushExamined(): void {
+    const { examined, metrics } = this;
+    metrics.count("documentsExamined", examined.documents);
+    metrics.count("indexKeysExamined", examined.keys);
+    examined.documents = 0;
+    examined.keys = 0;
+  }
+
+  /** Evicts the longest-idle cursor that holds memory. Returns false if no cursor qualifies. */
+  #evictIdleCursor(): boolean {
+    const now = this.#clock.monotonic();
+    for (const [cursor, since] of this.#idleCursors) {
+      if (now - since < CURSOR_EVICTION_IDLE_MS) return false;
+      if (cursor.heldBytes === 0) continue;
+      this.#idleCursors.delete(cursor);
+      const seconds = Math.floor((now - since) / 1_000);
+      const text = `Cursor was closed to make room for other queries: it was idle for ${seconds} s`;
+      cursor.endWith(mqlError("CursorKilled", text, { kind: "OVERLOADED" }));
+      return true;
+    }
+    return false;
+  }
+}
+
+/**
+ * Returns the memory limit of a stage that cannot spill: half of total query memory, but at least
+ * `STAGE_BYTES_MAX`.
+ */
+function shareOfStage(queryMemoryBytes: number): number {
+  if (queryMemoryBytes === 0) return Number.POSITIVE_INFINITY;
+  return Math.max(STAGE_BYTES_MAX, Math.floor(queryMemoryBytes / 2));
+}
+
+class CursorMemory implements SharedMemoryBudget {
+  heldBytes = 0;
+  readonly stageBytesMax: number;
+  readonly spilling: SharedMemoryBudget["spilling"];
+  readonly #whole: SharedMemoryBudget;
+
+  constructor(
+    whole: SharedMemoryBudget,
+    stageBytesMax: number,
+    spilling: SharedMemoryBudget["spilling"],
+  ) {
+    this.spilling = spilling;
+    this.#whole = whole;
+    this.stageBytesMax = stageBytesMax;
+  }
+
+  hold(bytes: number): void {
+    this.#whole.hold(bytes);
+    this.heldBytes += bytes;
+  }
+
+  release(bytes: number): void {
+    this.#whole.release(bytes);
+    this.heldBytes -= bytes;
+  }
+}

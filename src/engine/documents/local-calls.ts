@@ -1,0 +1,109 @@
+/** Implements `DocumentCalls` for the documents that are stored on this shard. */
+import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
+import { indexEntryPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { CallContext } from "../sessions/call-context.ts";
+import { aggregate, distinctResults, scanDocuments } from "./aggregate-documents.ts";
+import { bucketNotFoundError } from "./buckets.ts";
+import type { DocumentCalls } from "./document-calls.ts";
+import type { BucketStats, FindRequest, MaybePromise, ModifyRequest } from "./documents-api.ts";
+import { explainDocumentQuery } from "./explain.ts";
+import { findVectors } from "./find-vectors.ts";
+import type { VectorParts } from "./find-vectors.ts";
+import { IndexChanges } from "./index-changes.ts";
+import { fillIndexes } from "./index-definitions.ts";
+import type { IndexRebuilds } from "./index-rebuilds.ts";
+import { insertDocuments } from "./insert-documents.ts";
+import { checkDocuments, countDocuments, distinctValues, findDocuments } from "./read-documents.ts";
+import { SlowExpressionCache } from "./slow-values.ts";
+import { deleteDocuments, findAndModify, updateDocuments } from "./update-documents.ts";
+import type { UpdateParts } from "./update-documents.ts";
+
+/** The number of entries that are sampled to estimate the size of an index. */
+const SAMPLE_ENTRIES = 100;
+
+type Parts = VectorParts & UpdateParts;
+
+export function localDocumentCalls(parts: Parts, rebuilds: IndexRebuilds): DocumentCalls {
+  const indexChanges = new IndexChanges(parts);
+  const update = pausing(parts, updateDocuments);
+  const modify = pausing(parts, findAndModify);
+  return {
+    stats: (context, { bucket }) => statsOf(parts, context, bucket),
+    check: (context, { bucket, maxTimeMs }) => {
+      return checkDocuments(parts, context, { bucket, maxTimeMs });
+    },
+    insert: (context, request) => {
+      const write = { bucket: request.bucket, isWhole: request.isAtomic === true };
+      return rebuilds.guard(context, write, () => insertDocuments(parts, context, request));
+    },
+    find: pausing(parts, findDocuments),
+    scan: (context, request) => scanDocuments(parts, context, request),
+    aggregate: pausing(parts, aggregate),
+    count: (context, request) => countDocuments(parts, context, request),
+    distinct: (context, request) => distinctValues(parts, context, request),
+    distinctResults: pausing(parts, distinctResults),
+    update: (context, request) => {
+      const { bucket, maxTimeMs, isMulti } = request;
+      const write = { bucket, maxTimeMs, isWhole: !isMulti };
+      return rebuilds.guard(context, write, () => update(context, request));
+    },
+    delete: pausing(parts, deleteDocuments),
+    findAndModify: (context, request) => {
+      const { bucket, maxTimeMs } = request;
+      const single = { ...request, isMulti: false };
+      const write = { bucket, maxTimeMs, isWhole: true };
+      return rebuilds.guard(context, write, () => modify(context, single));
+    },
+    explain: (context, request) => explainDocumentQuery(parts, context, request),
+    searchVectors: (context, request) => findVectors(parts, context, request),
+    fillIndexes: (context, request) => fillIndexes(parts, context, request),
+    changeIndex: (context, request) => indexChanges.change(context, request.bucket, request),
+  };
+}
+
+type Pausable = FindRequest & Partial<Pick<ModifyRequest, "isUpsert" | "isMulti">>;
+
+/**
+ * Wraps a call so that it is restarted after a slow expression has been computed with pauses. See
+ * slow-values.ts.
+ */
+function pausing<Request extends Pausable, T>(
+  parts: Parts,
+  run: (parts: Parts, context: CallContext, request: Request) => MaybePromise<T>,
+): (context: CallContext, request: Request) => MaybePromise<T> {
+  return (context, request) => {
+    const { isUpsert = false, isMulti, projection } = request;
+    const isProjectedWrite = isMulti !== undefined && projection !== undefined;
+    const hasAny = request.let !== undefined || isUpsert || isProjectedWrite;
+    if (!hasAny || context.isAtomic) return run(parts, context, request);
+    const slowValues = new SlowExpressionCache(parts);
+    const deadline = parts.buckets.locks.deadlineOf(request.maxTimeMs);
+    return slowValues.run(context, () => run({ ...parts, slowValues }, context, request), deadline);
+  };
+}
+
+function statsOf({ buckets }: Parts, context: CallContext, name: string): BucketStats {
+  const view = context.view();
+  const namespace = buckets.namespaceOf(context);
+  const bucket = namespace && buckets.findAny(view, namespace, name);
+  if (bucket === undefined) throw bucketNotFoundError(`${context.namespaceName}.${name}`);
+  const { documents, bytes } = readBucketTotals(view, bucket.id);
+  const indexes = bucket.indexes.map((index) => ({
+    name: index.name,
+    bytes: Math.round(documents * averageEntry(view, index.id)),
+  }));
+  return { documents, bytes, indexes };
+}
+
+/** Returns the average size in bytes of a sample of the index's entries. */
+function averageEntry(view: ReadView, indexId: number): number {
+  const { start, end } = rowRangeOfPrefix(indexEntryPrefix(indexId));
+  let count = 0;
+  let bytes = 0;
+  for (const [row, value] of view.range(start, end, { limit: SAMPLE_ENTRIES })) {
+    count++;
+    bytes += row.length + value.length;
+  }
+  return count === 0 ? 0 : bytes / count;
+}

@@ -1,0 +1,183 @@
+/**
+ * Exposes a session's interactive transaction through the library's operations, for async
+ * transaction functions. Each operation has run by the time its call returns; the promise only
+ * carries the result.
+ *
+ *   idle ── begin ──> open ── commit or rollback ──> idle
+ *
+ * Event operations are applied at commit, so their results are not known before then.
+ */
+import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { Documents } from "../documents/documents.ts";
+import type { EventsScope } from "../events/events-scope-api.ts";
+import type { AnyEventInput } from "../events/events-api.ts";
+import type { DocumentSource } from "../documents/library/document-source.ts";
+import { BucketCallGuard } from "../documents/library/bucket-call-guard.ts";
+import { LocalDocuments } from "../documents/library/local-documents.ts";
+import { isWritingCall } from "../operations/document-operations.ts";
+import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
+import { deferredEvents } from "./deferred-events.ts";
+import { applyEventChange } from "./event-change.ts";
+import type { EventChange } from "./event-change.ts";
+import { writeSeriesAtCommit } from "./deferred-series.ts";
+import type { SeriesWriteService, LineWriteRequest } from "../series/results/write-service.ts";
+import { namespaceKeys } from "./namespace-keys.ts";
+import type { NamespaceKeysOptions } from "./namespace-keys.ts";
+import type { KeysApi } from "../keys/keys-api.ts";
+import type { Session, TransactionControl } from "../sessions/session.ts";
+import type { ZMapApi } from "../keys/zmap-api.ts";
+import { namespaceZMap } from "./namespace-zmap.ts";
+import type { NamespaceZMapOptions } from "./namespace-zmap.ts";
+
+/** A session whose keys and ordered maps are on several shards. */
+export interface CrossShardSession {
+  readonly transactions: TransactionControl;
+  keysOf(namespace: string): KeysApi;
+  zmapOf(namespace: string): ZMapApi;
+  /** Must be called before the transaction uses local data other than keys and ordered maps. */
+  useOwn(): void;
+  /** Queues a change to be applied at commit on the topic's shard. It is absent on a follower. */
+  readonly changeEvents?: (namespaceId: number, change: EventChange) => void;
+  close(): void;
+}
+
+export interface LibrarySessionParts {
+  readonly session: Session;
+  readonly spread?: CrossShardSession | undefined;
+  readonly keys: Omit<NamespaceKeysOptions, "shard">;
+  readonly zmap: NamespaceZMapOptions;
+  readonly documents: Documents;
+  readonly series: SeriesWriteService;
+  /** Returns the event operations bound to a running transaction. */
+  readonly eventsIn: (tx: Transaction, namespaceId: number) => EventsScope;
+  /** Throws INVALID_ARGUMENT unless the event can be published. */
+  readonly checkEvent: (event: AnyEventInput) => void;
+}
+
+export class LibrarySession {
+  readonly #parts: LibrarySessionParts;
+  readonly #transactions: TransactionControl;
+
+  constructor(parts: LibrarySessionParts) {
+    this.#parts = parts;
+    this.#transactions = parts.spread?.transactions ?? parts.session;
+  }
+
+  /** The transaction that the caller has begun and not ended, even if it has been aborted since. */
+  get transaction(): InteractiveTransaction | undefined {
+    return this.#parts.session.transaction;
+  }
+
+  /** Sets the owner's name for log messages. */
+  setOwner(owner: string): void {
+    this.#parts.session.owner = owner;
+  }
+
+  /**
+   * Begins a transaction. An exclusive transaction blocks all other writes; see Session.begin().
+   */
+  async begin(isExclusive = false): Promise<void> {
+    const { session } = this.#parts;
+    if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
+    await this.#transactions.begin(isExclusive);
+  }
+
+  /**
+   * Commits the open transaction. If none is open, looks up the outcome for `token` instead. Throws
+   * CONFLICT if the transaction was not applied and never will be.
+   */
+  async commit(token?: Key): Promise<void> {
+    const { transaction } = this;
+    if (transaction !== undefined) {
+      await this.#transactions.commit(transaction, token);
+      return;
+    }
+    const { stamp } = await this.#transactions.outcomeOf(must(token));
+    if (stamp !== undefined) return;
+    const state = "was not applied, and never will be";
+    throw new CronosError("CONFLICT", `Transaction with this token ${state}`);
+  }
+
+  async rollback(): Promise<void> {
+    const { session } = this.#parts;
+    if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
+    await session.settled();
+  }
+
+  /** Closes the session and rolls back any open transaction. */
+  close(): void {
+    this.#parts.spread?.close();
+    this.#parts.session.close();
+  }
+
+  namespace(name: string): { readonly keys: KeysApi; readonly zmap: ZMapApi } {
+    const { keys, zmap, spread } = this.#parts;
+    if (spread !== undefined) {
+      this.#checkBegun();
+      return { keys: spread.keysOf(name), zmap: spread.zmapOf(name) };
+    }
+    const execute = async <T>(operation: (tx: Transaction) => T): Promise<T> => {
+      return this.#sessionIn(name).write(operation);
+    };
+    const { shard } = zmap;
+    return {
+      keys: namespaceKeys({ ...keys, shard: { execute }, namespace: name }),
+      zmap: namespaceZMap({
+        ...zmap,
+        shard: { execute, tip: shard.tip, tipDurable: () => shard.tipDurable() },
+        namespace: name,
+      }),
+    };
+  }
+
+  /** Returns a namespace's documents, bound to the currently open transaction. */
+  documentsIn(name: string): DocumentSource {
+    const { context } = this.#sessionIn(name);
+    const { documents } = this.#parts;
+    const use = new BucketCallGuard();
+    return new LocalDocuments({ documents, context, use, writes: isWritingCall });
+  }
+
+  /** Returns a namespace's event operations. Each call must resolve before the commit. */
+  eventsIn(name: string): RemoteTransactionEvents {
+    const { checkEvent, eventsIn, spread } = this.#parts;
+    return deferredEvents({
+      checkEvent,
+      atCommit: (change, heldBytes) => {
+        const session = this.#sessionIn(name);
+        const { id } = session.namespace;
+        session.writeAtCommit((tx) => {
+          if (spread?.changeEvents === undefined) applyEventChange(eventsIn(tx, id), change);
+        }, heldBytes);
+        spread?.changeEvents?.(id, change);
+      },
+    });
+  }
+
+  /** Writes points at commit. Throws NOT_FOUND for an unknown database or policy. */
+  writeSeries(request: LineWriteRequest): void {
+    const { session, spread, series } = this.#parts;
+    this.#checkBegun();
+    spread?.useOwn();
+    writeSeriesAtCommit(session, series, request);
+  }
+
+  #checkBegun(): void {
+    if (this.transaction !== undefined) return;
+    throw new CronosError("INVALID_ARGUMENT", "Transaction must begin before it is used");
+  }
+
+  #sessionIn(namespace: string): Session {
+    const { session, spread } = this.#parts;
+    this.#checkBegun();
+    spread?.useOwn();
+    // Selecting the namespace makes the session recheck it at commit and name it in conflicts.
+    if (session.namespaceName !== namespace) session.useNamespace(namespace);
+    void session.namespace;
+    return session;
+  }
+}

@@ -1,0 +1,38 @@
+/**
+ * Saves the rows of a node that has diverged from its cluster, in `<path>/diverged-<record>`. The
+ * copy is itself a node directory, which `cronosdb repair --yes` can make standalone.
+ */
+import { copyRows } from "../../cluster/copy-rows.ts";
+import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
+import { historyFile } from "../../cluster/history.ts";
+import { nodeFile } from "../../cluster/node-file.ts";
+import { encodeRowPage } from "../../cluster/row-pages.ts";
+import type { Disk } from "../../ports/disk.ts";
+import type { BaseTree } from "../../store/base-tree.ts";
+
+export interface DivergedRowsParts {
+  readonly disk: Disk;
+  readonly base: BaseTree;
+  readonly openStore: (directory: string) => Promise<BaseTree>;
+}
+
+/** Copies the rows and resolves to the new directory. After a crash, the same copy is resumed. */
+export async function saveDivergedRows(path: string, parts: DivergedRowsParts): Promise<string> {
+  const { disk, base, openStore } = parts;
+  // The checksum keeps two histories with the same length apart.
+  const crc = ((await historyFile(disk, path).read())?.crc ?? 0).toString(16).padStart(8, "0");
+  const directory = `${path}/diverged-${base.appliedIndex}-${crc}`;
+  await disk.makeDirectory(directory);
+  await disk.syncDirectory(path);
+  await nodeFile(disk, directory).write({ log: (await nodeFile(disk, path).read())?.log ?? "" });
+  const file = copyProgressFile(disk, directory);
+  const copy = await openStore(`${directory}/store`);
+  try {
+    const ask = async (question: Buffer): Promise<Buffer> => encodeRowPage(base, question);
+    await copyRows({ base: copy, file, ask, newestIndex: () => base.appliedIndex });
+  } finally {
+    await copy.close();
+  }
+  await file.remove();
+  return directory;
+}

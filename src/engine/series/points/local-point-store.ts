@@ -1,0 +1,161 @@
+/** Implements `PointStore` on this shard's own storage. */
+import { unlimitedMemory } from "../../../influxql/memory-account.ts";
+import { addConditionSlots } from "../../../influxql/select/plan/collect-slots.ts";
+import { bindMeasurement, fieldFinder } from "../../../influxql/select/plan/groups.ts";
+import { Pacer } from "../../../influxql/select/plan/pacer.ts";
+import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
+import type { ValueSlot } from "../../../influxql/select/plan/plan.ts";
+import { Points } from "../../../influxql/select/plan/points.ts";
+import { compileFilter, reduceForTags } from "../../../influxql/select/plan/predicate.ts";
+import type { WindowId } from "../../../models/series/catalog/rows.ts";
+import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
+import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
+import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
+import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
+import type { DeleteCondition } from "../../../models/series/points/deleter.ts";
+import type { DroppedPoints } from "../../../models/series/points/drop-markers.ts";
+import { logPointRemoval } from "../../../models/series/points/removal-note.ts";
+import type { SeriesStorage } from "../../../models/series/points/storage.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type {
+  EmptySeriesRequest,
+  FieldCondition,
+  PointsDelete,
+  PointStore,
+} from "./point-store.ts";
+import { handlePointViewRequest, rangeOfTimes } from "./point-views.ts";
+import type { PointViews, IndividualPoints } from "./point-views.ts";
+
+/** The number of series that seriesIn() reads before it yields to the event loop. */
+const SERIES_PER_TICK = 256;
+
+export class LocalPointStore implements PointStore {
+  readonly isSpread = false;
+  readonly #shard: Shard;
+  readonly #storage: SeriesStorage;
+  readonly #clock: Clock;
+
+  constructor(shard: Shard, storage: SeriesStorage, clock: Clock) {
+    this.#shard = shard;
+    this.#storage = storage;
+    this.#clock = clock;
+  }
+
+  room(): Promise<void> | undefined {
+    return this.#storage.backpressure();
+  }
+
+  write(tx: Transaction, batch: WriteBatch): void {
+    this.#storage.write(tx, batch);
+  }
+
+  drop(tx: Transaction, what: DroppedPoints): void {
+    this.#storage.drop(tx, what);
+  }
+
+  seal(): Promise<void> {
+    return this.#storage.seal();
+  }
+
+  async delete({ where, ...what }: PointsDelete): Promise<void> {
+    await this.#storage.deletePoints({ ...what, where: where && deleteCondition(where) });
+  }
+
+  async windows(policyId?: number): Promise<readonly WindowId[]> {
+    return this.#storage.windows(policyId);
+  }
+
+  async seriesIn(at: WindowId): Promise<Uint32Array> {
+    const ids: number[] = [];
+    for (let from = 0; ;) {
+      const part = this.#storage.seriesIn(at, { from, limit: SERIES_PER_TICK });
+      for (const id of part) ids.push(id);
+      if (part.length < SERIES_PER_TICK) return Uint32Array.from(ids);
+      from = (part.at(-1) as number) + 1;
+      await new Promise<void>((resolve) => this.#clock.soon(resolve));
+    }
+  }
+
+  /**
+   * If `isNoted` is true, no removal notes are written, because the meta shard's log already has
+   * them.
+   */
+  async retract({ times, ...place }: IndividualPoints, isNoted = false): Promise<void> {
+    /** The series ids that the current operation has removed, by time. */
+    const removed = new Map<bigint, number[]>();
+    const matches = (batch: PointBatch, seriesId: number): Uint8Array => {
+      return Uint8Array.from(batch.offsets(), (offset) => {
+        const time = timeAtOffset(batch.startHour, offset);
+        if (times.get(seriesId)?.has(time) !== true) return 0;
+        const ids = removed.get(time);
+        if (ids !== undefined) ids.push(seriesId);
+        else if (!isNoted) removed.set(time, [seriesId]);
+        return 1;
+      });
+    };
+    const afterStep = (tx: Transaction): void => {
+      for (const [time, seriesIds] of removed) logPointRemoval(tx, { ...place, time, seriesIds });
+      removed.clear();
+    };
+    await this.#storage.deletePoints({
+      ...rangeOfTimes([...times.values()].flatMap((own) => Array.from(own))),
+      policyId: place.policyId,
+      seriesIds: times.keys(),
+      where: { fieldIds: [], matches },
+      afterStep,
+    });
+  }
+
+  /** Returns the requested series that have no points in the tip (the newest state). */
+  findEmptySeries({ seriesIds, policyIds, but }: EmptySeriesRequest): Uint32Array {
+    const { tip } = this.#shard;
+    return seriesIds.filter((seriesId) => {
+      return !this.#storage.hasPointsElsewhere(tip, { seriesId, policyIds, but });
+    });
+  }
+
+  withEmptySeries<T>(
+    what: EmptySeriesRequest,
+    operation: (tx: Transaction, ids: Uint32Array) => T,
+  ): Promise<T> {
+    return this.#shard.execute((tx) => operation(tx, this.findEmptySeries(what)));
+  }
+
+  withWindows(...[policyId, operation]: Parameters<PointStore["withWindows"]>): Promise<void> {
+    return this.#shard.execute((tx) => operation(tx, this.#storage.windows(policyId)));
+  }
+
+  async views(pace: PacingContext): Promise<PointViews> {
+    const view = this.#storage.view();
+    const reading = { view, pacer: new Pacer(pace), memory: unlimitedMemory };
+    return {
+      shards: [0],
+      shardOf: () => 0,
+      ask: (_shard, name, asked) => handlePointViewRequest(name, asked, reading),
+      release: () => view.release(),
+    };
+  }
+}
+
+function deleteCondition({ condition, fields, tags }: FieldCondition): DeleteCondition {
+  const columns = {
+    fields: new Map(fields.map(({ name, type }) => [name, fieldTypeName(type)])),
+    tags: new Set<string>(),
+  };
+  const slots: ValueSlot[] = [];
+  addConditionSlots(slots, condition);
+  const binding = bindMeasurement({ fields, columns }, slots);
+  const find = fieldFinder(slots, columns);
+  const isField = (name: string): boolean => columns.fields.has(name);
+  return {
+    fieldIds: binding.fieldIds,
+    matches: (batch, seriesId) => {
+      const own = new Map(tags.get(seriesId));
+      const rest = reduceForTags(condition, { isField, tag: (name) => own.get(name) ?? "" });
+      if (typeof rest === "boolean") return new Uint8Array(batch.count).fill(rest ? 1 : 0);
+      return compileFilter(rest, find)(new Points(batch, binding, []));
+    },
+  };
+}

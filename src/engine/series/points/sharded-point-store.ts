@@ -1,0 +1,331 @@
+/**
+ * The meta shard's `PointStore` when there are several shards. Each series is stored on the owner
+ * of its slot. Points have their own slot map, which follows the slot map of the keys
+ * (point-mover.ts). While a slot moves, its points are written to both the source and the new
+ * owner, and are read from the source.
+ */
+import { CronosError } from "../../../base/errors.ts";
+import type { Key } from "../../../base/key.ts";
+import { awaitAllWrites } from "../../../base/outcome.ts";
+import { shardDownError } from "../../../cluster/links.ts";
+import type { LinkService } from "../../../cluster/links.ts";
+import type { SlotMap } from "../../../cluster/slot-map.ts";
+import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
+import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
+import { jsonBytes } from "../../../models/series/catalog/catalog-rows.ts";
+import type { WindowId } from "../../../models/series/catalog/rows.ts";
+import { windowStart } from "../../../models/series/catalog/series-time.ts";
+import { unionIds } from "../../../models/series/index/series-ids.ts";
+import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
+import type { DroppedPoints } from "../../../models/series/points/drop-markers.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { allSettledOrThrow } from "../../common/all-settled-or-throw.ts";
+import { SerialQueue } from "../../common/serial-queue.ts";
+import { decodeSlotMap, pointsMapKey } from "../../layout/rows.ts";
+import type { EmptySeriesRequest, PointsDelete, PointStore } from "./point-store.ts";
+import { callOwningShards, findStoredPoints } from "./point-views.ts";
+import type { PointViews, IndividualPoints } from "./point-views.ts";
+import { splitDeleteByShard, splitOutboxByShard, removalLists } from "./divide-changes.ts";
+import { Outbox } from "./outbox.ts";
+import { shardToReadSeries } from "./point-calls.ts";
+import type { OutboxDelivery, PointCalls, PointLinks } from "./point-calls.ts";
+import { openShardPointViews, unlessAborted } from "./shard-views.ts";
+
+/** The interval at which a shard that refuses points is polled. */
+const ASK_AGAIN_MS = 1_000;
+
+/** The series and windows that were written while a request to the shards was in flight. */
+interface ConcurrentWrites {
+  readonly series: Set<number>;
+  readonly windows: Map<string, WindowId>;
+}
+
+export class ShardedPointStore implements PointStore {
+  readonly isSpread = true;
+  readonly outbox: Outbox;
+  /**
+   * Serializes deletes and the copy steps of a move, so that a copy cannot restore points deleted
+   * after it read them.
+   */
+  readonly deleteAndCopyQueue = new SerialQueue();
+  /**
+   * Copies moving series ahead of schedule. The PointMover sets this function, and it must be
+   * called within `deleteAndCopyQueue`.
+   */
+  copyNow: (measurementId: number, seriesIds: Uint32Array) => Promise<void> = async () => {};
+  readonly #shard: Shard;
+  readonly #local: PointStore;
+  readonly #clock: Clock;
+  readonly #linked: Promise<PointLinks>;
+  #link: (links: PointLinks | Promise<never>) => void = () => {};
+  #map: SlotMap;
+  /** The writes in flight that bypass the outbox. */
+  readonly #direct = new Set<Promise<unknown>>();
+  readonly #watchers = new Set<ConcurrentWrites>();
+  /** The shards that refuse new points, with their reasons. */
+  readonly #refusals = new Map<number, string>();
+  #askedAt = -Infinity;
+  #lastView = 0;
+  #isFollower = false;
+
+  constructor(shard: Shard, own: PointStore, clock: Clock) {
+    this.#shard = shard;
+    this.#local = own;
+    this.#clock = clock;
+    this.#map = decodeSlotMap(shard.tip.get(pointsMapKey));
+    this.outbox = new Outbox(shard, clock);
+    this.#linked = new Promise((resolve) => (this.#link = resolve));
+    shard.attach({
+      rebuild: (view: ReadView) => (this.#map = decodeSlotMap(view.get(pointsMapKey))),
+    });
+  }
+
+  get map(): SlotMap {
+    return this.#map;
+  }
+
+  get isInUse(): boolean {
+    return this.#map.shards.length > 1 || !this.outbox.isEmpty;
+  }
+
+  /** Connects to the shards and starts delivery. Calls that need the shards wait until then. */
+  link(links: PointLinks): void {
+    this.#link(links);
+    this.outbox.start((entries, end) => this.#deliver(entries, end));
+  }
+
+  /**
+   * Like link(), but for a follower. Its reads do not see the entries that are still in the outbox.
+   */
+  readThrough(links: PointLinks): void {
+    this.#isFollower = true;
+    this.#link(links);
+  }
+
+  close(): void {
+    const closed = Promise.reject(new CronosError("CLOSED", "Database is closed"));
+    this.#link(closed);
+    for (const each of [closed, this.#linked]) each.catch(() => {});
+    this.outbox.close();
+  }
+
+  setMap(tx: Transaction, map: SlotMap): void {
+    tx.useReserve();
+    tx.put(pointsMapKey, jsonBytes(map));
+    tx.onApplied(() => (this.#map = map));
+  }
+
+  /** Whether points may bypass the outbox now. */
+  get allowsDirectWrites(): boolean {
+    const { shards, isMoving } = this.#map;
+    return shards.length > 1 && !isMoving && this.#watchers.size + this.#refusals.size === 0;
+  }
+
+  /** Tracks a write that bypasses the outbox. */
+  trackDirectWrite<T>(write: Promise<T>): Promise<T> {
+    this.#direct.add(write);
+    return write.finally(() => this.#direct.delete(write));
+  }
+
+  /** Waits for the direct writes that have begun so far. */
+  directWritesDone(): Promise<unknown> | undefined {
+    return this.#direct.size === 0 ? undefined : Promise.allSettled(this.#direct);
+  }
+
+  /**
+   * Resolves with the call interface when the shards are up. Throws if a shard does not start in
+   * time.
+   */
+  async whenReachable(shards = this.#map.shards): Promise<LinkService<PointCalls>> {
+    const { links, service } = await this.#linked;
+    for (const shard of shards) {
+      await links.whenUp(shard);
+      if (links.linkToken(shard) === undefined) throw shardDownError(shard);
+    }
+    return service;
+  }
+
+  room(): Promise<void> | undefined {
+    if (this.#isFollower) return undefined;
+    // When only one shard is left, the outbox must drain so that writes can become local again.
+    if (this.#map.shards.length === 1) return this.outbox.drained();
+    return this.#pollRefusingShards() ?? this.outbox.room();
+  }
+
+  write(tx: Transaction, batch: WriteBatch): void {
+    for (const [shard, reason] of this.#refusals) {
+      this.#pollRefusingShards()?.catch(() => {});
+      throw new CronosError("DISK_FULL", `Shard ${shard} does not accept points: ${reason}`);
+    }
+    if (batch.rows === 0) return;
+    for (const written of this.#watchers) note(written, batch);
+    this.outbox.add(tx, { kind: "points", batch });
+  }
+
+  drop(tx: Transaction, dropped: DroppedPoints): void {
+    if (dropped.seriesIds?.length !== 0) this.outbox.add(tx, { kind: "drop", dropped });
+  }
+
+  async seal(): Promise<void> {
+    await this.#askAll((service, shard) => service.call(shard, "seal"));
+  }
+
+  delete(what: PointsDelete): Promise<void> {
+    const { where, seriesIds } = what;
+    return this.deleteAndCopyQueue.run(async () => {
+      let calls: Promise<void>[] | undefined;
+      while (calls === undefined) {
+        const service = await this.whenReachable();
+        const map = this.#map;
+        // The new owner can evaluate the condition on a point only if it has all of the point's
+        // fields.
+        if (map.isMoving && where) await this.copyNow(where.measurementId, seriesIds);
+        // Start between two delivery rounds, so that both copies of a moving series lose the same
+        // points.
+        calls = await this.outbox.betweenRounds(() => {
+          if (map !== this.#map) return undefined;
+          return splitDeleteByShard(what, map).map(([shard, part]) =>
+            service.call(shard, "delete", part),
+          );
+        });
+      }
+      await awaitAllWrites(calls);
+    });
+  }
+
+  async windows(policyId?: number): Promise<readonly WindowId[]> {
+    const all = await this.#askAll((service, shard) => service.call(shard, "windows", policyId));
+    const windows = new Map(all.flat().map((window) => [nameOf(window), window]));
+    return [...windows.values()].sort(
+      (a, b) => a.policyId - b.policyId || a.startHour - b.startHour,
+    );
+  }
+
+  async seriesIn(at: WindowId): Promise<Uint32Array> {
+    return unionIds(await this.#askAll((service, shard) => service.call(shard, "seriesIn", at)));
+  }
+
+  async retract(points: IndividualPoints): Promise<void> {
+    const times = await findStoredPoints(
+      await this.views(createPacingContext(this.#clock)),
+      points,
+    );
+    for (const removals of removalLists({ ...points, times })) {
+      // If only one shard is left by now, the outbox must stay empty.
+      if (!this.isInUse) return this.#local.retract(points);
+      await this.#shard.execute((tx) => {
+        tx.useReserve();
+        this.outbox.add(tx, { kind: "removals", removals });
+      });
+    }
+  }
+
+  withEmptySeries<T>(
+    what: EmptySeriesRequest,
+    operation: (tx: Transaction, ids: Uint32Array) => T,
+  ): Promise<T> {
+    return this.#watching(async ({ series }) => {
+      const service = await this.#drainedAndReached();
+      const owners = { shardOf: (id: number) => shardToReadSeries(this.#map, id) };
+      const found = await callOwningShards(owners, what.seriesIds, (shard, seriesIds) => {
+        return service.call(shard, "empty", { ...what, seriesIds });
+      });
+      const empty = unionIds(found);
+      return this.#shard.execute((tx) =>
+        operation(
+          tx,
+          empty.filter((id) => !series.has(id)),
+        ),
+      );
+    });
+  }
+
+  withWindows(...[policyId, operation]: Parameters<PointStore["withWindows"]>): Promise<void> {
+    return this.#watching(async ({ windows }) => {
+      const found = await this.windows(policyId);
+      await this.#shard.execute((tx) => {
+        const newer = [...windows.values()].filter((window) => window.policyId === policyId);
+        operation(tx, [...found, ...newer]);
+      });
+    });
+  }
+
+  async views({ signal }: PacingContext): Promise<PointViews> {
+    const service = await unlessAborted(this.#drainedAndReached(), signal);
+    return openShardPointViews(service, { map: this.#map, view: ++this.#lastView, signal });
+  }
+
+  /**
+   * Waits until the outbox is drained and the shards are up. Calls made immediately afterwards can
+   * rely on the current map, because drops caused by a later map follow them over the same links.
+   */
+  async #drainedAndReached(): Promise<LinkService<PointCalls>> {
+    if (!this.#isFollower) await this.outbox.drained();
+    return this.whenReachable();
+  }
+
+  async #askAll<T>(
+    ask: (service: LinkService<PointCalls>, shard: number) => Promise<T>,
+  ): Promise<T[]> {
+    const service = await this.#drainedAndReached();
+    return Promise.all(this.#map.shards.map((shard) => ask(service, shard)));
+  }
+
+  /** Runs `work`. Meanwhile all points go through the outbox and are recorded in `written`. */
+  async #watching<T>(work: (written: ConcurrentWrites) => Promise<T>): Promise<T> {
+    const written = { series: new Set<number>(), windows: new Map<string, WindowId>() };
+    this.#watchers.add(written);
+    try {
+      await this.directWritesDone();
+      return await work(written);
+    } finally {
+      this.#watchers.delete(written);
+    }
+  }
+
+  async #deliver(entries: readonly OutboxDelivery[], end: Key): Promise<void> {
+    // A direct write that arrived after the drop would leave points that are never deleted.
+    if (entries.some(([, { kind }]) => kind === "drop")) await this.directWritesDone();
+    const parts = splitOutboxByShard(entries, this.#map);
+    const service = await this.whenReachable([...parts.keys()]);
+    const calls = Array.from(parts, async ([shard, own]) => {
+      this.#setRefusal(shard, await service.call(shard, "apply", own, end));
+    });
+    await allSettledOrThrow(calls);
+  }
+
+  #pollRefusingShards(): Promise<void> | undefined {
+    const now = this.#clock.monotonic();
+    if (this.#refusals.size === 0 || now - this.#askedAt < ASK_AGAIN_MS) return undefined;
+    this.#askedAt = now;
+    const asking = Array.from(this.#refusals.keys(), async (shard) => {
+      if (!this.#map.shards.includes(shard)) return this.#setRefusal(shard, undefined);
+      this.#setRefusal(
+        shard,
+        await (await this.whenReachable([shard])).call(shard, "apply", [], ""),
+      );
+    });
+    return Promise.all(asking).then(() => {});
+  }
+
+  #setRefusal(shard: number, refusal: string | undefined): void {
+    if (refusal === undefined) this.#refusals.delete(shard);
+    else this.#refusals.set(shard, refusal);
+  }
+}
+
+function note({ series, windows }: ConcurrentWrites, batch: WriteBatch): void {
+  const { policyId, windowHours } = batch;
+  for (let row = 0; row < batch.rows; row++) {
+    series.add(batch.seriesIds[row] as number);
+    const window = { policyId, startHour: windowStart(batch.seconds[row] as number, windowHours) };
+    windows.set(nameOf(window), window);
+  }
+}
+
+function nameOf({ policyId, startHour }: WindowId): string {
+  return `${policyId} ${startHour}`;
+}

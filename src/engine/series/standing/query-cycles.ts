@@ -1,0 +1,63 @@
+/**
+ * Detects cycles among continuous queries, in which points would be copied forever or windows would
+ * be recomputed from their own results. It compares statements, so it also works for measurements
+ * that do not exist yet.
+ */
+import type { Measurement, SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
+import { regexTester } from "../state/match-series.ts";
+import { measurementsIn } from "../results/statement-sources.ts";
+import { fieldsRead, fieldsWritten, mayShareName } from "./statement-fields.ts";
+
+/** Returns true if a query may read its own results, directly or through the other queries. */
+export function readsOwnResults(
+  query: SelectStatement,
+  others: readonly SelectStatement[],
+): boolean {
+  const reached = new Set<SelectStatement>();
+  const waiting = [query];
+  for (let from = waiting.pop(); from !== undefined; from = waiting.pop()) {
+    for (const to of [query, ...others]) {
+      if (reached.has(to) || !feeds(from, to)) continue;
+      if (to === query) return true;
+      reached.add(to);
+      waiting.push(to);
+    }
+  }
+  return false;
+}
+
+/**
+ * Returns true if `to` may read the results of `from`. Both statements must name their databases
+ * and policies explicitly.
+ */
+function feeds(from: SelectStatement, to: SelectStatement): boolean {
+  const { into, sources } = from;
+  if (into === undefined) return false;
+  const written = into.isSameName ? measurementsIn(sources) : [writtenName(into)];
+  const isSameMeasurement = measurementsIn(to.sources).some((source) => {
+    if (source.database !== into.database || source.policy !== into.policy) return false;
+    return written.some((each) => mayBeSame(each, source));
+  });
+  return isSameMeasurement && mayShareName(fieldsWritten(from), fieldsRead(to));
+}
+
+/**
+ * Returns the measurement that a target writes. A name that includes a tag value becomes a prefix
+ * pattern.
+ */
+function writtenName({ name, splitBy }: IntoTarget): Named {
+  if (splitBy === undefined) return { name };
+  const source = `^${name.replaceAll(/[^\w]/g, "\\$&")}(\\.|$)`;
+  return { name, regex: { kind: "regex", source } };
+}
+
+type Named = Pick<Measurement, "name"> & Partial<Pick<Measurement, "regex">>;
+
+/**
+ * Returns true if two names or patterns may match the same measurement. Two patterns are assumed to
+ * overlap.
+ */
+function mayBeSame(a: Named, b: Named): boolean {
+  if (a.regex !== undefined) return b.regex !== undefined || regexTester(a.regex.source)(b.name);
+  return b.regex === undefined ? a.name === b.name : regexTester(b.regex.source)(a.name);
+}

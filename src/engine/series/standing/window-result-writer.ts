@@ -1,0 +1,83 @@
+/**
+ * Writes the results of a continuous query. In recomputed windows it also deletes the results that
+ * are no longer produced (stale-results.ts).
+ */
+import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
+import { functionTraitsOf } from "../../../influxql/functions/function-traits.ts";
+import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
+import { hasUniformWindows, windowOf } from "../../../influxql/select/compile/windows.ts";
+import type { TimeInterval } from "../../../influxql/select/compile/windows.ts";
+import { anyExpression } from "../../../influxql/walk.ts";
+import type { StatementDefaults } from "../results/statement-sources.ts";
+import { targetMeasurementName, tagColumnsOf, writeSelectInto } from "../results/into.ts";
+import type { ContinuousQueryParts } from "./continuous-parts.ts";
+import type { TimeSpan } from "./continuous-schedule.ts";
+import { columnsWritten } from "./statement-fields.ts";
+import { StaleResultRemover } from "./stale-results.ts";
+
+/** The approximate number of values that are compared with the target in one batch. */
+const VALUES_AT_ONCE = 50_000;
+
+export interface ContinuousRunParts {
+  readonly place: StatementDefaults;
+  readonly interval: TimeInterval;
+  readonly parts: ContinuousQueryParts;
+}
+
+export interface WindowResultSource {
+  readonly rowsOf: (groups: TimeSpan) => AsyncIterable<SeriesChunk>;
+  /**
+   * Returns the groups whose old results are deleted unless the new rows include them. If omitted,
+   * nothing is deleted.
+   */
+  readonly ownersOf?: ((groups: TimeSpan) => Promise<readonly NamedGroup[]>) | undefined;
+}
+
+/** Writes the results of a span. Resolves with an error message if the target rejected points. */
+export type WriteWindowResults = (
+  groups: TimeSpan,
+  rows: WindowResultSource,
+) => Promise<string | undefined>;
+
+export function windowResultWriter(
+  select: SelectStatement,
+  { place, interval, parts }: ContinuousRunParts,
+): WriteWindowResults {
+  const tagColumns = tagColumnsOf(select);
+  const keepsTimes = select.fields.some(({ expression }) => anyExpression(expression, picksPoints));
+  const isOwnTime = (time: bigint): boolean => {
+    return keepsTimes || windowOf(interval, time).start === time;
+  };
+  return async (groups, { rowsOf, ownersOf }) => {
+    const { into } = select;
+    if (ownersOf === undefined || into === undefined) {
+      return (await writeSelectInto(rowsOf(groups), select, parts.write)).message;
+    }
+    const columns = new Set(columnsWritten(select, { place, parts }));
+    let refused: string | undefined;
+    let count = 1n;
+    for (let { from } = groups; from < groups.to;) {
+      const most = hasUniformWindows(interval) ? from + count * interval.ns : groups.to;
+      const part = { from, to: most < groups.to ? most : groups.to };
+      const results = new StaleResultRemover(into, columns, tagColumns);
+      const { message } = await writeSelectInto(results.track(rowsOf(part)), select, parts.write);
+      refused ??= message;
+      const owners = (await ownersOf(part)).map((each) => ({
+        ...each,
+        name: targetMeasurementName(each, into),
+      }));
+      await results.removeStale(owners, part, { place, isOwnTime, parts });
+      if (results.count * 2 < VALUES_AT_ONCE) count *= 2n;
+      else if (count > 1n) count /= 2n;
+      from = part.to;
+    }
+    return refused;
+  };
+}
+
+/** Returns true for a function such as top(), whose rows keep the timestamps of their points. */
+function picksPoints(part: Expression): boolean {
+  if (part.kind !== "call") return false;
+  const { kind, returnsRows } = functionTraitsOf(part);
+  return kind === "selector" && returnsRows === true;
+}

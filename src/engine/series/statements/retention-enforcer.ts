@@ -1,0 +1,154 @@
+/**
+ * Enforces retention policies. A window is dropped (drop-window.ts) when all its points have
+ * expired, after a grace period if the policy was shortened (retention-grace.ts). Only whole
+ * windows are dropped, so a point may outlive its policy by up to the length of a window.
+ *
+ * This service also resumes interrupted changes of measurements (pending-changes.ts).
+ */
+import { toCronosError } from "../../../base/errors.ts";
+import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
+import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
+import { HOUR_NS_BIG, MS_NS } from "../../../models/series/catalog/series-time.ts";
+import type { Clock, Timer } from "../../../ports/clock.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import { SerialQueue } from "../../common/serial-queue.ts";
+import { dropWindow, currentPolicyOf } from "./drop-window.ts";
+import type { WindowToDrop } from "./drop-window.ts";
+import type { SeriesModels } from "../state/series-models.ts";
+import { finishMeasurementChange, measurementsWithPendingChanges } from "./pending-changes.ts";
+
+/**
+ * The interval between checks. After startup or a policy change, the shorter delay below applies.
+ */
+export const RETENTION_CHECK_MS = 30 * 60_000;
+export const RETENTION_FIRST_CHECK_MS = 1000;
+
+export interface RetentionEnforcerOptions {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly models: SeriesModels;
+  readonly warn: (message: string) => void;
+}
+
+export class RetentionEnforcer {
+  readonly #options: RetentionEnforcerOptions;
+  #timer: Timer | undefined;
+  readonly #queue = new SerialQueue();
+  #isClosed = false;
+
+  /** Schedules the first check. */
+  constructor(options: RetentionEnforcerOptions) {
+    this.#options = options;
+    this.#arm(RETENTION_FIRST_CHECK_MS);
+  }
+
+  /** Schedules an early check. Must be called when a policy is created or changed. */
+  changed(): void {
+    this.#arm(RETENTION_FIRST_CHECK_MS);
+  }
+
+  /** Drops all expired windows, and resolves when that is durable. */
+  check(): Promise<void> {
+    return this.#queue.run(() => this.#check());
+  }
+
+  /** Resolves when no check runs. */
+  async idle(): Promise<void> {
+    await this.#queue.idle();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    await this.#queue.idle();
+  }
+
+  #arm(delayMs: number): void {
+    this.#timer?.cancel();
+    if (this.#isClosed) return;
+    if (!this.#hasLimits() && measurementsWithPendingChanges(this.#options.models).length === 0)
+      return;
+    this.#timer = this.#options.clock.after(delayMs, () => {
+      this.#arm(RETENTION_CHECK_MS);
+      this.#continueChanges();
+      this.check().catch((error: unknown) => {
+        if (this.#isClosed) return;
+        const { message } = toCronosError(error);
+        this.#options.warn(`Retention policies could not be applied: ${message}`);
+      });
+    });
+  }
+
+  /** Returns true if any policy has a finite duration. Otherwise no timer is needed. */
+  #hasLimits(): boolean {
+    const { databases } = this.#options.models.catalog;
+    return databases.some(({ policies }) => policies.some(({ duration }) => duration > 0n));
+  }
+
+  async #check(): Promise<void> {
+    const expired = await this.#expired();
+    // Seal first, because dropWindow() finds series only in blocks.
+    if (expired.length > 0) await this.#options.models.points.seal();
+    for (const each of expired) {
+      if (this.#isClosed) return;
+      await this.#recordCutoff(each);
+      await dropWindow(each, this.#options);
+    }
+  }
+
+  /**
+   * Resumes pending measurement changes. close() does not wait for them, because they may take long
+   * and stop with the shard.
+   */
+  #continueChanges(): void {
+    for (const measurement of measurementsWithPendingChanges(this.#options.models)) {
+      finishMeasurementChange(measurement, this.#options).catch((error: unknown) => {
+        if (this.#isClosed) return;
+        const { message } = toCronosError(error);
+        this.#options.warn(`ALTER MEASUREMENT ${measurement.name} is not finished: ${message}`);
+      });
+    }
+  }
+
+  /**
+   * Records the retention cutoff before any point is deleted. Without it, extending the policy
+   * later would let continuous queries recompute totals from incomplete data.
+   */
+  #recordCutoff(window: WindowToDrop): Promise<void> {
+    const { shard, models } = this.#options;
+    return shard.execute((tx) => {
+      tx.useReserve();
+      const policy = currentPolicyOf(window, this.#options);
+      if (policy === undefined || !window.isDoomed(policy)) return;
+      models.catalog.recordRetentionCutoff(tx, policy.id, endOf(policy, window.at.startHour));
+    });
+  }
+
+  async #expired(): Promise<WindowToDrop[]> {
+    const { catalog, points } = this.#options.models;
+    const expired: WindowToDrop[] = [];
+    for (const database of catalog.databases) {
+      for (const policy of database.policies) {
+        if (policy.duration === 0n) continue;
+        for (const { policyId, startHour } of await points.windows(policy.id)) {
+          if (this.#isExpired(policy, startHour)) {
+            const isDoomed = (now: RetentionPolicy): boolean => {
+              return !this.#isClosed && this.#isExpired(now, startHour);
+            };
+            expired.push({ at: { policyId, startHour }, database, isDoomed });
+          }
+        }
+      }
+    }
+    return expired;
+  }
+
+  #isExpired(policy: RetentionPolicy, startHour: number): boolean {
+    const expiry = windowExpiryTime(policy, endOf(policy, startHour));
+    return expiry !== undefined && expiry <= BigInt(this.#options.clock.now()) * MS_NS;
+  }
+}
+
+function endOf({ windowHours }: RetentionPolicy, startHour: number): bigint {
+  return BigInt(startHour + windowHours) * HOUR_NS_BIG;
+}

@@ -1,0 +1,92 @@
+/**
+ * Analyzes a SELECT for standing queries: it lists the result groups, and finds the windows that a
+ * change of points affects.
+ */
+import type { SelectStatement } from "./ast.ts";
+import { MemoryScope } from "./memory-account.ts";
+import type { NamedGroup, SelectContext } from "./result.ts";
+import type { Tags } from "./select-data.ts";
+import { compileSelectInContext } from "./select/compile/compile.ts";
+import type { TimeWindow } from "./select/compile/windows.ts";
+import { Pacer } from "./select/plan/pacer.ts";
+import { tagValue } from "./select/plan/points.ts";
+import { prepareSelect } from "./select/run/prepare-select.ts";
+import type { SelectRun } from "./select/run/run-select.ts";
+import { enclosingSpan } from "./select/run/timeline.ts";
+
+/** The windows that a change of points affects in each group of a SELECT. */
+export interface AffectedWindows {
+  readonly spans: readonly TimeWindow[];
+  /**
+   * Returns the affected span of the group with these tags, if any. Only GROUP BY tags are used.
+   */
+  readonly of: (tags: Tags) => TimeWindow | undefined;
+}
+
+/** Returns the groups that the sources' series form, whether or not they have points. */
+export function listGroups(
+  statement: SelectStatement,
+  context: SelectContext,
+): Promise<NamedGroup[]> {
+  return survey(statement, context, async ({ outermost, pacer }) => {
+    const groups = await pacer.run(outermost.planGroups());
+    return Array.from(groups, ({ name, tags }) => ({ name, tags }));
+  });
+}
+
+/** Returns the windows of a seamless SELECT that depend on the given groups' points in a span. */
+export function findAffectedWindows(
+  statement: SelectStatement,
+  context: SelectContext,
+  changed: { readonly span: TimeWindow; readonly groups: readonly NamedGroup[] },
+): Promise<AffectedWindows> {
+  return survey(statement, context, async ({ outermost, runs, pacer }) => {
+    const { dimensions } = outermost.plan;
+    const keyOf = (tags: Tags): string => {
+      return JSON.stringify(dimensions.map((name) => tagValue(tags, name) ?? ""));
+    };
+    let spans = new Map(changed.groups.map(({ tags }) => [keyOf(tags), changed.span]));
+    // Rows that change in a subquery count as changed points for the enclosing query.
+    for (const run of runs) {
+      const wider = new Map(spans);
+      for (const group of await pacer.run(run.planGroups())) {
+        if (pacer.isDue()) await pacer.pause();
+        const key = keyOf(group.tags);
+        const span = spans.get(key);
+        if (span === undefined) continue;
+        wider.set(
+          key,
+          enclosingSpan(wider.get(key) ?? span, await run.affectedWindows(group, span)),
+        );
+      }
+      spans = wider;
+    }
+    return { spans: [...spans.values()], of: (tags) => spans.get(keyOf(tags)) };
+  });
+}
+
+interface Prepared {
+  readonly outermost: SelectRun;
+  /** The runs of the query and all its subqueries, innermost first. */
+  readonly runs: readonly SelectRun[];
+  readonly pacer: Pacer;
+}
+
+async function survey<T>(
+  statement: SelectStatement,
+  given: SelectContext,
+  look: (prepared: Prepared) => Promise<T>,
+): Promise<T> {
+  const memory = new MemoryScope(given.memory);
+  const context = { ...given, memory };
+  const pacer = new Pacer(context);
+  const runs: SelectRun[] = [];
+  try {
+    const onPrepared = (run: SelectRun): void => void runs.push(run);
+    const settings = { context, pacer, countPoints: () => {}, onPrepared };
+    const outermost = prepareSelect(compileSelectInContext(statement, context), settings, []);
+    return await look({ outermost, runs, pacer });
+  } finally {
+    memory.end();
+  }
+}

@@ -1,0 +1,153 @@
+/**
+ * Validates the fields that 2dsphere and 2d indexes cover. As in MongoDB, these indexes reject
+ * documents with invalid geometry.
+ */
+import { isError } from "../../base/any-realm.ts";
+import { areEqual } from "../../bson/compare.ts";
+import { bsonTypes, isArray, isDocument, isNumeric } from "../../bson/types.ts";
+import type { BsonValue } from "../../bson/types.ts";
+import { FieldReader } from "../../mql/expression/field-reader.ts";
+import { compileFilter } from "../../mql/filter/compile-filter.ts";
+import type { Filter } from "../../mql/filter/filter.ts";
+import { ValidationBudget, checkGeometry } from "../../mql/filter/geo/check-geometry.ts";
+import {
+  decodeGeoValue,
+  EncodedGeoValue,
+  geoFieldOf,
+  geoValueAt,
+  isGeoArray,
+  isGeoDocument,
+  geoChildrenOf,
+  showGeoValue,
+} from "../../mql/filter/geo/geo-value.ts";
+import type { GeoValue } from "../../mql/filter/geo/geo-value.ts";
+import { hasStrictWinding } from "../../mql/filter/geo/geometry.ts";
+import {
+  coordinateOf,
+  isValidLngLat,
+  legacyCoordinates,
+} from "../../mql/filter/geo/coordinates.ts";
+import type { CoordinateRange } from "../../mql/filter/geo/plane-cells.ts";
+import { mqlError } from "../../mql/mql-error.ts";
+import type { Index } from "./bucket.ts";
+import { planeInterval } from "./search-definition.ts";
+import { sameFieldsTest } from "./search/same-fields.ts";
+
+/** Throws an error with the reason if the value is not a valid geometry. */
+type Check = (value: GeoValue) => void;
+
+export class GeoFieldValidator {
+  readonly #names: readonly string[];
+  readonly #reader: FieldReader;
+  readonly #hasSameBytes: (a: Buffer, b: Buffer) => boolean;
+  readonly #check: Check;
+  readonly #partial: Filter | undefined;
+
+  constructor(path: string, check: Check, partial: Filter | undefined) {
+    this.#names = path.split(".");
+    this.#reader = new FieldReader(this.#names);
+    this.#hasSameBytes = sameFieldsTest([path]);
+    this.#check = check;
+    this.#partial = partial;
+  }
+
+  static of(indexes: readonly Index[]): readonly GeoFieldValidator[] {
+    return indexes.flatMap(({ key, others, partialFilter }) => {
+      return [...key].flatMap(([path, kind]) => {
+        if (kind !== "2dsphere" && kind !== "2d") return [];
+        const partial = partialFilter && compileFilter(partialFilter, { now: 0 });
+        if (kind === "2dsphere") return new GeoFieldValidator(path, checkOnSphere, partial);
+        const interval = planeInterval(others);
+        return new GeoFieldValidator(
+          path,
+          (value) => checkOnPlane(decodeGeoValue(value), interval),
+          partial,
+        );
+      });
+    });
+  }
+
+  /**
+   * Throws if the indexed field has an invalid geometry. A value that is unchanged from `before` is
+   * accepted, because earlier releases were less strict.
+   */
+  check(document: Buffer, before?: Buffer): void {
+    if (this.#partial?.matches(document) === false) return;
+    const wasIndexed = before !== undefined && this.#partial?.matches(before) !== false;
+    if (wasIndexed && this.#hasSameBytes(document, before)) return;
+    const value = this.#read(document) ?? null;
+    try {
+      this.#check(value);
+    } catch (error) {
+      if (wasIndexed && isUnchanged(value, this.#read(before))) return;
+      const reason = isError(error) ? error.message : String(error);
+      const shown = showGeoValue(geoValueAt(document, bsonTypes.document, 0));
+      if (error instanceof PlaneError) {
+        throw mqlError(error.code, `${reason} :: caused by :: ${shown}`);
+      }
+      throw mqlError(16755, `Can't extract geo keys: ${shown}  ${reason}`);
+    }
+  }
+
+  /** Reads the indexed field. A large shape is not decoded unless its path crosses an array. */
+  #read(document: Buffer): GeoValue | undefined {
+    const whole = { bytes: document, type: bsonTypes.document, at: 0, end: document.length };
+    let value: GeoValue | undefined = new EncodedGeoValue(whole);
+    for (const name of this.#names) {
+      if (isGeoArray(value)) return this.#reader.read(document);
+      value = geoFieldOf(value, name);
+    }
+    return value;
+  }
+}
+
+function isUnchanged(value: GeoValue, before: GeoValue | undefined): boolean {
+  return before !== undefined && areEqual(decodeGeoValue(value), decodeGeoValue(before));
+}
+
+class PlaneError extends Error {
+  readonly code: number;
+
+  constructor(code: number, text: string) {
+    super(text);
+    this.code = code;
+  }
+}
+
+function isEmpty(value: BsonValue): boolean {
+  if (value === null) return true;
+  return isDocument(value) ? value.size === 0 : isArray(value) && value.length === 0;
+}
+
+function checkOnSphere(value: GeoValue, budget = new ValidationBudget()): void {
+  if (!(value instanceof EncodedGeoValue) && isEmpty(value)) return;
+  const [first] = geoChildrenOf(value);
+  if (isGeoArray(value) && coordinateOf(first) === undefined) {
+    for (const each of geoChildrenOf(value)) checkOnSphere(each, budget);
+  } else if (typeof geoFieldOf(value, "type") === "string") {
+    checkGeometry(value, budget);
+    if (hasStrictWinding(value)) throw new Error("can't index geometry with strict winding order");
+  } else if (isGeoDocument(value) || isGeoArray(value)) {
+    const place = legacyCoordinates(value);
+    if (place === undefined) throw new Error("Point must only contain numeric elements");
+    if (!isValidLngLat(place)) {
+      throw new Error(`Longitude/latitude is out of bounds, lng: ${place.x} lat: ${place.y}`);
+    }
+  } else throw new Error(`geo element must be an array or object: ${showGeoValue(value)}`);
+}
+
+function checkOnPlane(value: BsonValue, { min, max }: CoordinateRange): void {
+  if (isEmpty(value) || !(isDocument(value) || isArray(value))) return;
+  const parts: readonly BsonValue[] = isDocument(value) ? [...value.values()] : value;
+  if (isArray(value) && !isNumeric(value[0])) {
+    for (const each of value) checkOnPlane(each, { min, max });
+    return;
+  }
+  if (parts.length < 2) throw new PlaneError(13068, "geo field only has 1 element");
+  const place = legacyCoordinates(value);
+  if (place === undefined) {
+    throw new PlaneError(16804, "location object expected, location array not in correct format");
+  }
+  if ([place.x, place.y].every((each) => each >= min && each <= max)) return;
+  throw new PlaneError(13027, `point not in interval of [ ${min}, ${max} ]`);
+}

@@ -1,0 +1,79 @@
+/**
+ * After a crash, settles the events that handlers in the crashed process were running or had
+ * finished.
+ *
+ * An event that was running counts as a failed attempt. Otherwise an event that crashes the process
+ * would be delivered as its first attempt after every restart, forever. An acknowledgement that had
+ * not reached the log is stored now.
+ */
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { Catalog } from "../topics/catalog.ts";
+import { NO_SEQUENCE } from "../groups/delivery-id.ts";
+import type { Dispatcher } from "./dispatcher.ts";
+import type { GroupPartition } from "../groups/group-partition.ts";
+import type { Delivery } from "../groups/group.ts";
+import type { Groups } from "../groups/groups.ts";
+import type { LeftoverMarks } from "./work-mark-file.ts";
+import { groupOfDelivery, takeQueuedEvent } from "./delivery-lookup.ts";
+import { decodeFailedEvent } from "../groups/retry.ts";
+import type { DeliverySettler } from "./settler.ts";
+import type { WorkMark } from "../groups/work-mark.ts";
+
+/** The error stored for an attempt that was interrupted by the end of the process. */
+export const processEndedMessage =
+  "Process ended while a handler had the event: it exited, crashed or was killed";
+
+export interface CrashRecoveryParts {
+  readonly catalog: Catalog;
+  readonly groups: Groups;
+  readonly dispatcher: Dispatcher;
+  readonly settler: DeliverySettler;
+}
+
+/** Settles the events that the previous process marked. Call this before any event is delivered. */
+export function settleAfterCrash(
+  parts: CrashRecoveryParts,
+  left: LeftoverMarks,
+  view: ReadView,
+): void {
+  const { settler } = parts;
+  const stored: Promise<unknown>[] = [];
+  for (const mark of left.acknowledged) {
+    const delivery = takeMarked(parts, mark, view);
+    if (delivery !== undefined) stored.push(settler.settle(delivery, { ok: true }));
+  }
+  const failed = left.failed.map((mark) => takeMarked(parts, mark, view));
+  const deliveries = failed.filter((delivery) => delivery !== undefined);
+  for (const [index, delivery] of deliveries.entries()) {
+    // It is unknown which event crashed the process. Stagger the retries, so that the innocent
+    // events do not fail together with it each time.
+    const backoffFactor = 1 + index / deliveries.length;
+    stored.push(settler.settle(delivery, { ok: false, error: processEndedMessage, backoffFactor }));
+  }
+  settler.flush();
+  void Promise.allSettled(stored).then(left.forget);
+}
+
+/** Takes the marked event out of the queue. Returns undefined if the mark is stale. */
+function takeMarked(
+  parts: CrashRecoveryParts,
+  mark: WorkMark,
+  view: ReadView,
+): Delivery | undefined {
+  const group = groupOfDelivery(parts, mark);
+  const at = group?.partitions.get(mark.partition);
+  if (group === undefined || at === undefined || !isMarkCurrent(view, at, mark)) return undefined;
+  const taken = takeQueuedEvent({ tip: view, durable: view }, at, mark);
+  return taken && parts.dispatcher.createUnassigned(group, taken);
+}
+
+/** Returns whether the mark refers to the attempt that the event would make next. */
+function isMarkCurrent(view: ReadView, at: GroupPartition, mark: WorkMark): boolean {
+  for (const owner of [at.retries, at.parked]) {
+    const key = owner.find(mark.offset);
+    const row = key === undefined ? undefined : view.get(key);
+    if (row === undefined) continue;
+    return mark.sequence === NO_SEQUENCE && decodeFailedEvent(row).failures + 1 === mark.attempt;
+  }
+  return mark.sequence !== NO_SEQUENCE;
+}

@@ -1,0 +1,71 @@
+/**
+ * Settles a delivery as part of a cross-shard transaction that is already committed, so this step
+ * cannot be refused. The delivery was valid when the transaction was prepared, but it may have
+ * timed out since, or been lost in a restart. It is then treated like a late response.
+ */
+import { CronosError } from "../../../base/errors.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
+import type { DeliveryResponses, DeliveryResponsesParts } from "./delivery-responses.ts";
+import { RECONNECT_TIMEOUT_MS } from "./leases.ts";
+import { groupOfDelivery, findOpenDelivery, recoverDelivery } from "./delivery-lookup.ts";
+import type { DeliveryLookupParts } from "./delivery-lookup.ts";
+import type { DeliveryOutcome } from "./settler.ts";
+
+interface Model extends Pick<
+  DeliveryResponsesParts,
+  "catalog" | "groups" | "dispatcher" | "results"
+> {
+  readonly responses: DeliveryResponses;
+}
+
+/**
+ * Settles the delivery. Throws UNAVAILABLE if another outcome is being stored; the caller retries.
+ */
+export function settleCommittedDelivery(
+  tx: Transaction,
+  { model, views }: { readonly model: Model; readonly views: DeliveryLookupParts["views"] },
+  { deliveryId, outcome }: { readonly deliveryId: string; readonly outcome: DeliveryOutcome },
+): void {
+  const { catalog, groups, dispatcher, responses, results } = model;
+  const { open } = dispatcher;
+  const place = open.decodeId(deliveryId);
+  const group = place && groupOfDelivery(model, place);
+  if (place === undefined || group === undefined) return;
+  const parts = {
+    catalog,
+    groups,
+    open,
+    views,
+    unclaimed: dispatcher.createUnassigned.bind(dispatcher),
+  };
+  const own = open.find(deliveryId);
+  const holder = own === undefined ? findOpenDelivery(open, group, place) : undefined;
+  if (holder !== undefined && holder.events.length > 1) {
+    // A delivery of several events can only be settled as a whole.
+    if (holder.isSettling) throw beingSettled();
+    dispatcher.giveBack(holder);
+    holder.member?.subscriber.revoked?.(holder, "Another consumer settled one of its events");
+  }
+  const delivery = own ?? recoverDelivery(parts, group, place);
+  if (delivery === undefined) {
+    if (!outcome.ok || !acknowledgeDeadLetter(tx, group, place)) return;
+    const at = { partition: group.topic.partition(place.partition), offset: place.offset };
+    return results.acknowledgedLate(tx, group, { ...at, result: outcome.result });
+  }
+  if (delivery.isSettling) throw beingSettled();
+  if (delivery.member === undefined && delivery.startedAt === undefined) {
+    // The event was taken out of the queue. Lease it, so that it returns if this operation is
+    // undone.
+    dispatcher.lease(delivery);
+    dispatcher.extend(delivery, RECONNECT_TIMEOUT_MS);
+  }
+  responses.settleIn(tx, delivery.deliveryId, outcome);
+  if (own !== undefined) return;
+  const { member } = delivery;
+  tx.onDurable(() => member?.subscriber.revoked?.(delivery, "Another consumer settled the event"));
+}
+
+function beingSettled(): CronosError {
+  return new CronosError("UNAVAILABLE", "Delivery is being settled");
+}

@@ -1,0 +1,267 @@
+/**
+ * Writes a *mark* to the file `in-work` for each event that a handler in the database's own process
+ * starts or finishes, so that the next process can settle these events after a crash
+ * (crash-recovery.ts). Remote consumers need no marks, because their process survives and still has
+ * the event (leases.ts).
+ *
+ *   a handler gets the event ─▶ in progress ─┬─▶ acknowledged
+ *                                            ├─▶ postponed
+ *                                            └─▶ rejected, timed out, …: stays in progress
+ *
+ * A mark is written before any further handler code runs, and is kept until the event's outcome is
+ * durable. After a crash, the events marked as in progress are therefore exactly the failed
+ * attempts: events that handlers were running, and events whose rejection was not stored yet. An
+ * event marked as acknowledged is finished, even if the acknowledgement had not reached the log.
+ *
+ * An acknowledgement must not outlive the handler's earlier writes: a write that the handler did
+ * not await may be lost in the crash, and the event must then be redelivered. So if anything was
+ * written since the handler started, the mark stores the index of the latest log record. If that
+ * record is missing after the restart, the acknowledgement is ignored.
+ *
+ * Marks are never synced, because they only protect against the death of the process. After a power
+ * loss they may be stale. A stale mark is ignored if its event was settled or had another attempt
+ * since.
+ *
+ * A write takes a few µs, which is significant for a fast handler. So when a handler goes from one
+ * event to the next, the next event's mark also records the previous acknowledgement, which makes
+ * one write per event. A consumer loop acknowledges explicitly and keeps running afterwards, so it
+ * needs a second write. If the loop takes many events in one tick of the event loop, however, each
+ * acknowledgement is deferred to the next mark or to the end of the tick. This is the only case in
+ * which an acknowledged event can count as failed: the loop's last event, if the loop ends the
+ * process in the same tick.
+ */
+import type { Clock } from "../../../ports/clock.ts";
+import type { FileWriter } from "../../../ports/disk.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import { NO_SEQUENCE } from "../groups/delivery-id.ts";
+import type { Delivery } from "../groups/group.ts";
+import {
+  WORK_MARK_BYTES,
+  decodeWorkMark,
+  encodeWorkMark,
+  workMarkState,
+} from "../groups/work-mark.ts";
+import type { ActiveWorkMark, WorkMark } from "../groups/work-mark.ts";
+
+const HEAD_BYTES = 64;
+/** The file header: the kind of file and its version, padded with zeros. */
+const head = Buffer.alloc(HEAD_BYTES);
+head.write("cronosdb events in work, version 1\n");
+/**
+ * The maximum number of marks. A crash does not count as an attempt for events beyond this limit.
+ */
+const MARKS_MAX = 65_536;
+/** Up to this many events per tick, each acknowledgement is written immediately. */
+const IMMEDIATE_ACKS_MAX = 16;
+const noMark = Buffer.alloc(WORK_MARK_BYTES);
+
+/** The marks that the previous process left in the file. */
+export interface LeftoverMarks {
+  readonly failed: readonly WorkMark[];
+  readonly acknowledged: readonly WorkMark[];
+  /**
+   * Erases the marks. Call it only after their events are settled, as this process may crash too.
+   */
+  readonly forget: () => void;
+}
+
+export class WorkMarkFile {
+  readonly #shard: Pick<Shard, "tipDurable" | "lastIndex" | "written">;
+  readonly #clock: Pick<Clock, "afterPromises">;
+  /** The file of marks, or undefined if the database is in memory or closed. */
+  #file: FileWriter | undefined;
+  /** The number of mark slots in the file. `#free` lists the slots that can be reused. */
+  #slotCount = 0;
+  readonly #free: number[] = [];
+  #serial = 0;
+  /** The number of events that handlers started in this tick of the event loop. */
+  #startedNow = 0;
+  /** The mark whose acknowledgement is not written to the file yet. */
+  #unwrittenAck: ActiveWorkMark | undefined;
+  /** The marks of settled events, which can be freed when `#durable` resolves. */
+  #settled: ActiveWorkMark[] = [];
+  #durable: Promise<void> | undefined;
+
+  constructor(options: {
+    readonly shard: Pick<Shard, "tipDurable" | "lastIndex" | "written">;
+    readonly clock: Pick<Clock, "afterPromises">;
+    readonly marks?: FileWriter | undefined;
+  }) {
+    this.#shard = options.shard;
+    this.#clock = options.clock;
+    this.#file = options.marks;
+  }
+
+  /** Reads the marks of the previous process. Call this before anything is written to the shard. */
+  load(): LeftoverMarks {
+    const marks = this.#read();
+    /**
+     * A mark may record the previous event's acknowledgement. Map that event's serial number to the
+     * log record that the acknowledgement depends on.
+     */
+    const told = new Map(marks.map((mark) => [mark?.before, mark?.beforeNeeds]));
+    const left: { failed: WorkMark[]; acknowledged: WorkMark[] } = { failed: [], acknowledged: [] };
+    const used: number[] = [];
+    for (const mark of marks) {
+      const place = this.#slotCount++;
+      if (mark === undefined) {
+        this.#free.push(place);
+        continue;
+      }
+      used.push(place);
+      this.#serial = Math.max(this.#serial, mark.serial);
+      if (mark.fate === workMarkState.postponed) continue;
+      const needs = mark.fate === workMarkState.acknowledged ? mark.needs : told.get(mark.serial);
+      if (needs === undefined) left.failed.push(mark);
+      else if (needs <= this.#shard.lastIndex) left.acknowledged.push(mark);
+    }
+    return { ...left, forget: () => used.forEach((place) => this.#remove(place)) };
+  }
+
+  /**
+   * Marks the delivery as in progress. `before` is the delivery that the same handler has just
+   * finished; the caller must pass it to answered() next.
+   */
+  started(delivery: Delivery, before?: Delivery): void {
+    // An ephemeral group needs no marks, because it ends with the process.
+    if (this.#file === undefined || delivery.group.ephemeral) return;
+    const done = before?.mark ?? this.#unwrittenAck;
+    const mark = this.#markOf(delivery, done);
+    if (mark === undefined) return;
+    if (done !== undefined) done.isTold = true;
+    if (done === this.#unwrittenAck) this.#unwrittenAck = undefined;
+    delivery.mark = mark;
+    this.#write(mark);
+    if (this.#startedNow++ === 0) this.#clock.afterPromises(() => this.#endTick());
+  }
+
+  /** Marks the delivery as acknowledged or postponed. */
+  answered(delivery: Delivery, fate: "acknowledged" | "postponed"): void {
+    const { mark } = delivery;
+    if (mark === undefined) return;
+    mark.needs = this.#needs(mark);
+    mark.fate = workMarkState[fate];
+    if (mark.isTold) return;
+    const isFew = this.#startedNow <= IMMEDIATE_ACKS_MAX || this.#unwrittenAck !== undefined;
+    if (isFew || mark.fate === workMarkState.postponed) this.#write(mark);
+    else this.#unwrittenAck = mark;
+  }
+
+  /** Frees the mark of a closed delivery as soon as the delivery's outcome is durable. */
+  dropped(delivery: Delivery): void {
+    const { mark } = delivery;
+    if (mark === undefined) return;
+    delivery.mark = undefined;
+    const durable = this.#shard.tipDurable();
+    if (durable !== this.#durable) this.#await(durable);
+    this.#settled.push(mark);
+  }
+
+  /** Erases all marks, because a clean shutdown must not fail the events in progress. */
+  close(): void {
+    this.#writeBytes(Buffer.alloc(this.#slotCount * WORK_MARK_BYTES), 0);
+    this.#file = undefined;
+  }
+
+  #endTick(): void {
+    this.#startedNow = 0;
+    if (this.#unwrittenAck !== undefined) this.#write(this.#unwrittenAck);
+    this.#unwrittenAck = undefined;
+  }
+
+  /** Starts a new list of settled marks, whose slots are freed when `durable` settles. */
+  #await(durable: Promise<void>): void {
+    const settled: ActiveWorkMark[] = [];
+    const free = (isLost: boolean): void => {
+      if (this.#durable === durable) this.#durable = undefined;
+      for (const { place, fate } of settled) {
+        // The mark of an acknowledged event need not be erased, because marks of settled events are
+        // ignored.
+        if (fate === workMarkState.acknowledged && !isLost) this.#free.push(place);
+        else this.#remove(place);
+      }
+    };
+    this.#durable = durable;
+    this.#settled = settled;
+    durable.then(
+      () => free(false),
+      () => free(true),
+    );
+  }
+
+  #markOf(delivery: Delivery, before: ActiveWorkMark | undefined): ActiveWorkMark | undefined {
+    const { spans, retries, events, group, attempt } = delivery;
+    const [event] = events;
+    const at = spans[0]?.at ?? retries[0]?.at;
+    const place = this.#free.pop() ?? this.#slotCount;
+    if (event === undefined || at === undefined || place >= MARKS_MAX) return undefined;
+    if (place === this.#slotCount) this.#slotCount++;
+    return {
+      topicId: at.topicId,
+      groupId: at.groupId,
+      moves: group.moves & 0xffff,
+      partition: at.partition.number,
+      sequence: spans[0]?.span.sequence ?? NO_SEQUENCE,
+      offset: event.offset,
+      attempt,
+      serial: ++this.#serial,
+      fate: workMarkState.inWork,
+      needs: 0,
+      before: before?.serial ?? 0,
+      beforeNeeds: before === undefined ? 0 : this.#needs(before),
+      place,
+      written: this.#shard.written,
+      isTold: false,
+    };
+  }
+
+  /**
+   * Returns the index of the log record that the acknowledgement depends on, or 0 if there is none.
+   */
+  #needs({ fate, needs, written }: ActiveWorkMark): number {
+    if (fate !== workMarkState.inWork) return needs;
+    return written === this.#shard.written ? 0 : this.#shard.lastIndex;
+  }
+
+  #remove(place: number): void {
+    this.#free.push(place);
+    this.#writeBytes(noMark, place);
+  }
+
+  #write(mark: ActiveWorkMark): void {
+    this.#writeBytes(encodeWorkMark(mark), mark.place);
+  }
+
+  #writeBytes(bytes: Buffer, place: number): void {
+    try {
+      this.#file?.write(bytes, HEAD_BYTES + place * WORK_MARK_BYTES);
+    } catch {
+      // The disk is full or broken. Without a mark, a crash only repeats the same attempt.
+    }
+  }
+
+  /**
+   * Returns the mark in each slot of the file. Resets the file if its header is not of this
+   * version.
+   */
+  #read(): readonly (WorkMark | undefined)[] {
+    const file = this.#file;
+    if (file === undefined) return [];
+    const bytes = Buffer.alloc(HEAD_BYTES + MARKS_MAX * WORK_MARK_BYTES);
+    try {
+      const length = file.read(bytes, 0);
+      if (!bytes.subarray(0, HEAD_BYTES).equals(head)) {
+        file.write(Buffer.concat([head, Buffer.alloc(length)]), 0);
+        return [];
+      }
+      const places = Math.ceil((length - HEAD_BYTES) / WORK_MARK_BYTES);
+      return Array.from({ length: places }, (_, place) => {
+        return decodeWorkMark(bytes.subarray(HEAD_BYTES + place * WORK_MARK_BYTES));
+      });
+    } catch {
+      // Stop using the file, so that new marks are not mixed with old marks that could not be read.
+      this.#file = undefined;
+      return [];
+    }
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Removes old ids from the dedup index. The index drops whole segments by age, so the ids that are
+ * still needed (needed-ids.ts) get new entries first:
+ *
+ *   find the needed ids ─▶ add them again ─▶ write a new segment ─▶ drop the old segments
+ *
+ * Segments are few and large, so an id is added again at most a few times per `dedupTtlMs`. A crash
+ * in between leaves the old segments intact.
+ */
+import { keyU32 } from "../../../base/key.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { Catalog } from "../topics/catalog.ts";
+import type { DedupMaintenance } from "../dedup/dedup-maintenance.ts";
+import { idsToRetain } from "../dedup/needed-ids.ts";
+import type { LongReads } from "../topics/long-reads.ts";
+import { loadPartition } from "../topics/partition-checkpoint.ts";
+import type { Partition } from "../topics/partition.ts";
+import { blockPrefix, prefixEnd } from "../topics/rows.ts";
+import { Topic } from "../topics/topic.ts";
+
+/**
+ * The delay before the next search, per id that the last search found. Without it, a short
+ * `dedupTtlMs` would make every retention run search a large backlog.
+ */
+const WAIT_MS_PER_ID = 1;
+
+export class DedupExpiry {
+  readonly #shard: Shard;
+  readonly #catalog: Catalog;
+  readonly #dedup: DedupMaintenance;
+  readonly #reads: LongReads;
+  #last = { now: 0, waitMs: 0 };
+
+  constructor(options: {
+    readonly shard: Shard;
+    readonly catalog: Catalog;
+    readonly dedup: DedupMaintenance;
+    readonly reads: LongReads;
+  }) {
+    this.#shard = options.shard;
+    this.#catalog = options.catalog;
+    this.#dedup = options.dedup;
+    this.#reads = options.reads;
+  }
+
+  /**
+   * Drops the segments that are older than every topic's `dedupTtlMs`. `now` is wall-clock time.
+   */
+  async dropExpired(now: number): Promise<void> {
+    let ttlMs = 0;
+    for (const topic of this.#catalog.topics()) ttlMs = Math.max(ttlMs, topic.settings.dedupTtlMs);
+    const before = now - ttlMs;
+    if (!this.#dedup.index.hasOlder(before)) return;
+    if (Math.abs(now - this.#last.now) < this.#last.waitMs) return;
+    // Wait for outstanding writes, because the search reads only the durable state.
+    await this.#shard.tipDurable();
+    let ids = 0;
+    await this.#reads.run(async (view, pause) => {
+      for (const topic of Array.from(this.#catalog.topics())) {
+        for (const partition of partitionsIn(view, topic)) {
+          for (const id of idsToRetain(view, partition, { before, now })) {
+            if (id === undefined) await pause();
+            else this.#dedup.renew(partition, id, before);
+            ids++;
+          }
+        }
+      }
+      await this.#dedup.writeAdded(pause);
+    });
+    this.#dedup.expire(before);
+    this.#last = { now, waitMs: ids * WAIT_MS_PER_ID };
+  }
+}
+
+/**
+ * Returns the topic's partitions that have rows on this shard. This includes a topic that is closed
+ * for a move, because it is reopened if the move fails.
+ */
+function partitionsIn(view: ReadView, topic: Topic): readonly Partition[] {
+  if (topic.away === undefined) return topic.partitions;
+  const blocks = blockPrefix + keyU32(topic.id);
+  const [block] = view.range(blocks, prefixEnd(blocks), { limit: 1 });
+  if (block === undefined) return [];
+  const { partitions } = new Topic(topic.ref, { ...topic.row, away: undefined });
+  for (const partition of partitions) loadPartition(view, partition);
+  return partitions;
+}

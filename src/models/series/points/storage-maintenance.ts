@@ -1,0 +1,303 @@
+/**
+ * Runs the background jobs of point storage: sealing heads, removing dropped series, merging and
+ * deleting. All of them modify blocks, so only one runs at a time. Long jobs seal frozen heads
+ * between their operations, so that heads do not pile up.
+ *
+ * A failed job is reported to onError and retried with the next request. While heads contain
+ * points, a timer checks them every TICK_MS. A head is sealed after IDLE_TICKS without new points,
+ * or after LARGE_IDLE_TICKS if it is large. Windows are then merged without waiting for more
+ * blocks, and the shard is flushed. The tick after a delete also flushes, because only a flush
+ * frees the space.
+ */
+import { CronosError } from "../../../base/errors.ts";
+import type { Clock, Timer } from "../../../ports/clock.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { BlockEdit, readBlocks } from "./block-rows.ts";
+import type { DropMarker, DropMarkers } from "./drop-markers.ts";
+import type { Head } from "./head.ts";
+import type { HeadList } from "./heads.ts";
+import { BlockMerger } from "./merger.ts";
+import {
+  allSpanClasses,
+  prefixKeyRange,
+  windowPrefix,
+  policyWindowsRange,
+} from "../catalog/rows.ts";
+import { HeadSealer } from "./sealer.ts";
+import { readWindows } from "./window-stats.ts";
+import type { StoredWindow } from "./window-stats.ts";
+
+/** The number of series whose blocks one operation removes. */
+const SERIES_PER_OPERATION = 256;
+/**
+ * A window is merged after this many heads were sealed into it. The second value applies when idle.
+ */
+const MERGE_SEALS = 8;
+const MERGE_SEALS_IDLE = 2;
+/** The maximum number of a job's operations that may be waiting to become durable. */
+const STEPS_AHEAD = 8;
+const TICK_MS = 2500;
+const IDLE_TICKS = 12;
+/**
+ * An idle head of at least LARGE_BYTES is sealed sooner, as its blocks will not soon need merging.
+ */
+const LARGE_IDLE_TICKS = 1;
+const LARGE_BYTES = 4 * 1024 * 1024;
+
+const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allSpanClasses };
+
+export interface StorageMaintenanceOptions {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly onError: (error: unknown) => void;
+  readonly heads: HeadList;
+  readonly drops: DropMarkers;
+}
+
+export class StorageMaintenance {
+  readonly #options: StorageMaintenanceOptions;
+  #last: Promise<unknown> = Promise.resolve();
+  /** Resolves when the latest work() call has finished. */
+  #work: Promise<unknown> = Promise.resolve();
+  /** The durability promises of the running job's latest operations, oldest first. */
+  readonly #ahead: Promise<void>[] = [];
+  #isSealRequested = false;
+  #isClosed = false;
+  #timer: Timer | undefined;
+  /** Whether rows were deleted that still occupy space in the base tree. */
+  #hasFreed = false;
+  /**
+   * The active head and its row count at the last tick, and how many ticks it has been unchanged.
+   */
+  #seen: { readonly head: Head; readonly rows: number; readonly ticks: number } | undefined;
+
+  constructor(options: StorageMaintenanceOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.requestSeal();
+    this.watch();
+  }
+
+  /** Starts the timer after a write. It keeps running until all points are sealed. */
+  watch(): void {
+    if (this.#isClosed || this.#timer !== undefined) return;
+    this.#timer = this.#options.clock.after(TICK_MS, () => {
+      this.#timer = undefined;
+      if (this.#tick()) this.watch();
+    });
+  }
+
+  /** Schedules a flush after blocks were deleted, so that space is reclaimed even during writes. */
+  scheduleFlush(): void {
+    this.#hasFreed = true;
+    this.watch();
+  }
+
+  /** Schedules the sealing of frozen heads without waiting for it. */
+  requestSeal(): void {
+    if (this.#isSealRequested || this.#isClosed) return;
+    this.#isSealRequested = true;
+    this.#reportFailureOf(this.seal());
+  }
+
+  /** Seals frozen heads, removes dropped series, and merges the windows that need it. */
+  seal(): Promise<void> {
+    return this.run(async () => {
+      this.#isSealRequested = false;
+      await this.sealFrozen();
+      await this.#removeDropped();
+      await this.#mergeWindows(MERGE_SEALS);
+    });
+  }
+
+  /** Merges all windows that have more blocks than they need. */
+  merge(): Promise<void> {
+    return this.run(() => this.#mergeWindows(MERGE_SEALS_IDLE));
+  }
+
+  /**
+   * Repeats an operation of another model until it returns false or fails. Such operations do not
+   * modify blocks, so they bypass the job queue, where a large merge could delay them for minutes.
+   */
+  async work(operation: (tx: Transaction) => boolean): Promise<void> {
+    const repeat = async (): Promise<void> => {
+      // Defer the first step, because work() may be called from inside an operation.
+      await new Promise<void>((resolve) => this.#options.clock.soon(resolve));
+      while (await this.step(operation));
+    };
+    const work = repeat();
+    this.#reportFailureOf(work);
+    this.#work = work.catch(() => undefined);
+    await this.#work;
+  }
+
+  /** Resolves when all jobs requested so far have finished or failed. */
+  async idle(): Promise<void> {
+    await this.#last.catch(() => undefined);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    await this.idle();
+    await this.#work;
+  }
+
+  /** Runs a job after all earlier jobs, and resolves when its changes are durable. */
+  run<T>(job: () => Promise<T>): Promise<T> {
+    const result = this.#last.then(async () => {
+      this.#ahead.length = 0;
+      const value = await job();
+      await this.#allDurable();
+      return value;
+    });
+    this.#last = result.catch(() => undefined);
+    return result;
+  }
+
+  /**
+   * Runs one operation of a job and yields to the event loop. The result may not be durable yet.
+   */
+  async step<T>(operation: (tx: Transaction) => T): Promise<T> {
+    const { shard, clock } = this.#options;
+    if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
+    const room = shard.backpressure();
+    if (room !== undefined) await room;
+    const result = shard.run(operation);
+    const durable = shard.tipDurable();
+    // Avoid an unhandled rejection. The failure surfaces when the promise is awaited later.
+    durable.catch(() => undefined);
+    this.#ahead.push(durable);
+    if (this.#ahead.length > STEPS_AHEAD) await this.#ahead.shift();
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    return result;
+  }
+
+  /** Works like step() for operations that eventually free space, and so may run on a full disk. */
+  freeingStep<T>(operation: (tx: Transaction) => T): Promise<T> {
+    return this.step((tx) => {
+      tx.useReserve();
+      return operation(tx);
+    });
+  }
+
+  async #allDurable(): Promise<void> {
+    await Promise.all(this.#ahead.splice(0));
+  }
+
+  /** Converts all frozen heads to blocks. It must be called from within a job. */
+  async sealFrozen(): Promise<void> {
+    const { heads } = this.#options;
+    for (let head = heads.oldestFrozen; head !== undefined; head = heads.oldestFrozen) {
+      await this.#seal(head);
+    }
+  }
+
+  async #seal(head: Head): Promise<void> {
+    const { heads, drops, shard } = this.#options;
+    // A frozen head accepts no writes, so all of it is durable once this empty operation is.
+    await this.step(() => undefined);
+    await this.#allDurable();
+    const sealer = new HeadSealer(head, shard.tip, drops);
+    for (let isDone = false; !isDone && heads.all.includes(head);) {
+      isDone = await this.freeingStep((tx) => {
+        const isLast = sealer.seal(tx);
+        if (isLast) tx.onDurable(() => heads.forget(head));
+        return isLast;
+      });
+    }
+    await this.#allDurable();
+  }
+
+  async #mergeWindows(seals: number): Promise<void> {
+    const { shard } = this.#options;
+    const { start, end } = prefixKeyRange(windowPrefix);
+    for (const window of readWindows(shard.tip, { start, end })) {
+      if (window.stats.seals < seals) continue;
+      const merger = new BlockMerger(window);
+      while (!merger.isDone) {
+        // Finish sealing before each step. A block merged from a partly sealed series would have
+        // the same sequence number as the remainder, and neither would take precedence.
+        await this.sealFrozen();
+        await this.step((tx) => merger.step(tx));
+      }
+      await this.sealFrozen();
+    }
+  }
+
+  async #removeDropped(): Promise<void> {
+    const { drops, heads } = this.#options;
+    const [oldest] = heads.all as [Head];
+    for (const drop of drops.upTo(oldest.sequence - 1)) {
+      if (drop.seriesIds !== undefined) await this.#removeSeries(drop, drop.seriesIds);
+      await this.freeingStep((tx) => drops.remove(tx, drop));
+      this.scheduleFlush();
+    }
+  }
+
+  async #removeSeries(drop: DropMarker, seriesIds: Uint32Array): Promise<void> {
+    for (const policyId of drop.policyIds) {
+      for (const window of readWindows(this.#options.shard.tip, policyWindowsRange(policyId))) {
+        for (let start = 0; start < seriesIds.length; start += SERIES_PER_OPERATION) {
+          const part = seriesIds.subarray(start, start + SERIES_PER_OPERATION);
+          await this.freeingStep((tx) => removeBlocks(tx, window, part));
+          await this.sealFrozen();
+        }
+      }
+    }
+  }
+
+  /** Runs the periodic check, and returns whether the timer should keep running. */
+  #tick(): boolean {
+    const { heads, drops } = this.#options;
+    const { active: head } = heads;
+    const rows = head.rowCount;
+    const seen = this.#seen;
+    const isSame = seen?.head === head && seen.rows === rows;
+    const ticks = isSame ? seen.ticks + 1 : 0;
+    this.#seen = { head, rows, ticks };
+    const isLarge = head.bytes >= LARGE_BYTES;
+    const isIdle = rows > 0 && ticks >= (isLarge ? LARGE_IDLE_TICKS : IDLE_TICKS);
+    if (isIdle) {
+      heads.freeze();
+      this.#reportFailureOf(this.#mergeAndFlush());
+    } else if (this.#hasFreed) this.#reportFailureOf(this.#flushAll());
+    this.#hasFreed = false;
+    const isLeft = heads.oldestFrozen !== undefined || drops.lastHead > 0;
+    if (isLeft) this.requestSeal();
+    return rows > 0 || isLeft;
+  }
+
+  /** Merges and flushes the written points, so that their log segments can be trimmed. */
+  async #mergeAndFlush(): Promise<void> {
+    await this.merge();
+    if (!this.#isClosed) await this.#options.shard.flush();
+  }
+
+  async #flushAll(): Promise<void> {
+    const { shard } = this.#options;
+    await shard.flush();
+    // Writes during the first flush pin the last log segment. A second flush releases it.
+    if (!this.#isClosed) await shard.flush();
+  }
+
+  #reportFailureOf(work: Promise<void>): void {
+    work.catch((error: unknown) => {
+      if (!this.#isClosed) this.#options.onError(error);
+      // Wake the writes that wait for capacity, so that they see the failure instead of hanging.
+      this.#options.heads.endWaiting();
+    });
+  }
+}
+
+function removeBlocks(tx: Transaction, window: StoredWindow, seriesIds: Uint32Array): void {
+  const edit = new BlockEdit(tx, window);
+  for (const seriesId of seriesIds) {
+    for (const block of readBlocks(tx, { ...window, seriesId }, wholeWindow)) edit.remove(block);
+    edit.forgetNewest(seriesId);
+  }
+  edit.finish();
+}

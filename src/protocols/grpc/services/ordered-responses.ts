@@ -1,0 +1,129 @@
+/**
+ * Serves a pipelined bidirectional stream. Responses are sent in request order, although requests
+ * may complete in any order, and the work in flight is limited.
+ *
+ *   open ──(too much in flight)──▶ paused ──(half of it completed)──▶ open
+ *   any ──(client closes its side, or shutdown)──▶ ending ──(all responses sent)──▶ ended
+ *   any ──(client cancels)──▶ cancelled: responses are dropped
+ *
+ * A paused stream reads no requests, so the transport's flow control holds the client back.
+ */
+import { status } from "@grpc/grpc-js";
+import type { ServerDuplexStream } from "@grpc/grpc-js";
+import { onNextTick } from "../../../ports/machine-time.ts";
+import { bindToCurrentTrace } from "../../../ports/tracing.ts";
+import { failCall } from "./long-lived-calls.ts";
+import type { CallFailure, LongLivedCalls } from "./long-lived-calls.ts";
+
+export interface OrderedResponseOptions {
+  readonly live: LongLivedCalls;
+  /** Reading pauses when this many requests, or `bytesMax` bytes of requests, are in flight. */
+  readonly requestsMax: number;
+  readonly bytesMax: number;
+  /** Computes the response to a request. It must not reject. */
+  serve(request: Buffer): Promise<Buffer>;
+  /** Packs responses that are ready at the same time into one or more messages. */
+  messages(answers: readonly Buffer[]): readonly Buffer[];
+}
+
+interface Slot {
+  readonly bytes: number;
+  answer: Buffer | undefined;
+  next: Slot | undefined;
+}
+
+/** Reads requests from `call` until the client ends the stream, and responds to them in order. */
+export function respondInOrder(
+  call: ServerDuplexStream<Buffer, Buffer>,
+  options: OrderedResponseOptions,
+): void {
+  const answers = new OrderedResponses(call, options);
+  call.on(
+    "data",
+    bindToCurrentTrace((request: Buffer) => answers.serve(request)),
+  );
+  call.on("end", () => answers.end());
+  const forget = options.live.add((reason) => {
+    call.removeAllListeners("data");
+    answers.end({ code: status.UNAVAILABLE, details: reason });
+  });
+  call.once("close", forget);
+}
+
+class OrderedResponses {
+  readonly #call: ServerDuplexStream<Buffer, Buffer>;
+  readonly #options: OrderedResponseOptions;
+  /** The head of the linked list of requests whose responses have not been written. */
+  #oldest: Slot | undefined;
+  #newest: Slot | undefined;
+  /**
+   * The number of requests whose responses are unsent. `#bytes` counts only unfinished requests.
+   */
+  #requests = 0;
+  #bytes = 0;
+  #ending = false;
+  #failure: CallFailure | undefined;
+  #willWrite = false;
+
+  constructor(call: ServerDuplexStream<Buffer, Buffer>, options: OrderedResponseOptions) {
+    this.#call = call;
+    this.#options = options;
+  }
+
+  serve(request: Buffer): void {
+    const slot: Slot = { bytes: request.length, answer: undefined, next: undefined };
+    if (this.#newest === undefined) this.#oldest = slot;
+    else this.#newest.next = slot;
+    this.#newest = slot;
+    this.#requests++;
+    this.#bytes += slot.bytes;
+    const { requestsMax, bytesMax } = this.#options;
+    if (this.#requests >= requestsMax || this.#bytes >= bytesMax) this.#call.pause();
+    void this.#options.serve(request).then((answer) => this.#answered(slot, answer));
+  }
+
+  /** Ends the call once all responses have been sent, with `failure` as its status if given. */
+  end(failure?: CallFailure): void {
+    this.#ending = true;
+    this.#failure = failure;
+    if (this.#requests === 0) this.#finish();
+  }
+
+  #finish(): void {
+    if (this.#failure === undefined) this.#call.end();
+    else failCall(this.#call, this.#failure);
+  }
+
+  #answered(slot: Slot, answer: Buffer): void {
+    slot.answer = answer;
+    this.#bytes -= slot.bytes;
+    if (this.#willWrite || this.#oldest?.answer === undefined) return;
+    // Write in the next tick, because a group commit completes many more requests in this tick.
+    this.#willWrite = true;
+    onNextTick(() => this.#write());
+  }
+
+  #write(): void {
+    this.#willWrite = false;
+    const ready: Buffer[] = [];
+    while (this.#oldest?.answer !== undefined) {
+      ready.push(this.#oldest.answer);
+      this.#oldest = this.#oldest.next;
+    }
+    if (this.#oldest === undefined) this.#newest = undefined;
+    if (this.#call.cancelled) return;
+    const messages = this.#options.messages(ready);
+    messages.forEach((message, index) => {
+      const isLast = index === messages.length - 1;
+      this.#call.write(message, isLast ? () => this.#sent(ready.length) : undefined);
+    });
+  }
+
+  #sent(answers: number): void {
+    this.#requests -= answers;
+    const { requestsMax, bytesMax } = this.#options;
+    const hasRoom = this.#requests <= requestsMax / 2 && this.#bytes <= bytesMax / 2;
+    if (hasRoom && this.#call.isPaused()) this.#call.resume();
+    if (this.#ending && this.#requests === 0) this.#finish();
+  }
+}

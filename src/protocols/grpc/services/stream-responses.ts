@@ -1,0 +1,38 @@
+/** Sends a stream of responses no faster than the client reads them. */
+import { once } from "node:events";
+import { status } from "@grpc/grpc-js";
+import type { ServerWritableStream } from "@grpc/grpc-js";
+import { toGrpcStatus } from "../messages/grpc-status.ts";
+import { failCall } from "./long-lived-calls.ts";
+import type { LongLivedCalls } from "./long-lived-calls.ts";
+
+/** Sends the messages that `make` returns until the client or the server ends the call. */
+export function streamResponses<Request>(
+  call: ServerWritableStream<Request, object>,
+  live: LongLivedCalls,
+  make: (stop: AbortSignal) => AsyncIterable<object>,
+): void {
+  const stop = new AbortController();
+  const forget = live.add((details) => {
+    stop.abort();
+    failCall(call, { code: status.UNAVAILABLE, details });
+  });
+  call.once("cancelled", () => stop.abort());
+  void send(call, make(stop.signal), stop.signal).finally(forget);
+}
+
+async function send<Request>(
+  call: ServerWritableStream<Request, object>,
+  parts: AsyncIterable<object>,
+  stop: AbortSignal,
+): Promise<void> {
+  try {
+    for await (const part of parts) {
+      if (stop.aborted) return;
+      if (!call.write(part)) await once(call, "drain", { signal: stop });
+    }
+    if (!stop.aborted) call.end();
+  } catch (thrown) {
+    if (!stop.aborted) failCall(call, toGrpcStatus(thrown));
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * Routes HTTP requests in the process of a shard other than the meta shard. Probes and high-volume
+ * requests (events, subscriptions, acknowledgements and points) are served locally. All other
+ * requests are proxied to the meta shard.
+ */
+import type { IncomingMessage, Server } from "node:http";
+import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
+import type { MetaRoute } from "../leader-route.ts";
+import { proxyRequests } from "./proxy-requests.ts";
+import type { UpstreamServer } from "./proxy-requests.ts";
+
+const eventPaths = /^\/api\/v1\/(?:topics\/[^/?]+\/events(?:\/batch)?|deliveries\/[^?]+)(?:\?|$)/;
+const subscribePaths = /^\/api\/v1\/topics\/[^/?]+\/subscribe(?:\?|$)/;
+const pointPaths = /^\/(?:api\/v2\/)?write(?:\?|$)/;
+const noParameters = new Map<string, string>();
+
+export interface GatewayRoute extends MetaRoute {
+  /**
+   * Returns whether points can be written locally. They cannot if the meta shard must see every
+   * line, or has information that this process lacks.
+   */
+  takesPoints(): boolean;
+  /**
+   * Returns whether the meta shard's process is responding, so that probes need not block on it.
+   */
+  isAwake(): Promise<boolean>;
+}
+
+export function routeGatewayRequests(
+  server: Server,
+  route: GatewayRoute,
+  web: UpstreamServer["web"],
+): void {
+  const to = { route, name: "The process of shard 0", web };
+  proxyRequests(server, to, (request, url, { answer, pass }) => {
+    const [path] = url.split("?", 1);
+    if (path === "/health" || path === "/health/live" || path === "/ping") return answer();
+    // If the meta shard is unresponsive, the local handler reports "not ready".
+    if (path === "/health/ready")
+      return void route.isAwake().then((is) => (is ? pass() : answer()));
+    const isWrite = eventPaths.test(url) || (pointPaths.test(url) && route.takesPoints());
+    const { method } = request;
+    const isFrequent = method === "GET" ? subscribePaths.test(url) : method === "POST" && isWrite;
+    return isFrequent && canAuthenticateLocally(request) ? answer() : pass();
+  });
+}
+
+/**
+ * Returns whether this process can authenticate the request. Only the meta shard knows browser
+ * sessions and API keys.
+ */
+function canAuthenticateLocally({ headers }: IncomingMessage): boolean {
+  const { cookie, origin, authorization } = headers;
+  if (cookie !== undefined || origin !== undefined) return false;
+  const { kind } = seriesCredentials(noParameters, authorization);
+  return kind === "none" || kind === "password";
+}

@@ -1,0 +1,121 @@
+/**
+ * Routes document commands outside transactions. Commands on an undivided bucket go straight to its
+ * shard, so that pipelined commands share that shard's syncs. All other commands go through the
+ * meta shard.
+ */
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
+import type { SentCommand } from "../command.ts";
+import { shardOfCursor } from "../documents/bucket-cursors.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import type { RoutingContext } from "./routing-context.ts";
+import { firstError, replyElements } from "./read-reply.ts";
+
+const onOneBucket = /^BUCKET\.(?:INSERT|QUERY|UPDATE|DELETE|COUNT|DISTINCT|FINDANDMODIFY|VECTOR)$/;
+const withCursor = /^BUCKET\.(?:QUERY|UPDATE|DELETE|AGGREGATE)$/;
+const REMEMBERED_MAX = 1_000;
+/** The placeholder shard number after a write that may create the bucket on any shard. */
+const UNKNOWN = -1;
+
+export interface BucketRoute {
+  readonly shard: number;
+  /** Whether the command uses no other bucket, so that it may overtake commands on other shards. */
+  readonly isNarrow: boolean;
+  /**
+   * The bucket's name, if the command must follow that bucket's earlier commands on other shards.
+   */
+  readonly bucket?: string;
+  /** The shard to remember for the next command on this bucket. */
+  readonly last?: number;
+}
+
+/** Routes the document commands of one client, and remembers where they were sent. */
+export class BucketRouter {
+  /** The shard to which the last command on each bucket was sent. */
+  readonly #last = new Map<string, number>();
+  readonly #used = new Set([META_SHARD]);
+
+  routeOf(parts: RoutingContext, command: SentCommand): BucketRoute {
+    const { session, server } = parts.client;
+    const { spec, args } = command;
+    if (parts.coordinator.isOpen || !onOneBucket.test(spec.name)) {
+      return { shard: cursorShard(parts, command), isNarrow: spec.name === "BUCKET.CLOSE" };
+    }
+    const bucket = String(args[0]);
+    const found = tryOrUndefined(() => server.engine.documents.findBucket(session.context, bucket));
+    const [first = META_SHARD, other] = found?.layout.shards ?? [];
+    const shard = other === undefined ? first : META_SHARD;
+    const isWrite = spec.flags.includes("write");
+    const mayCreate = found === undefined && isWrite && (this.#last.get(bucket) ?? 1) > META_SHARD;
+    // A read on the meta shard may target a view, which reads other buckets.
+    const isNarrow = shard !== META_SHARD || isWrite;
+    return { shard, isNarrow, bucket, last: mayCreate ? UNKNOWN : shard };
+  }
+
+  /**
+   * Whether the bucket's route may have changed, so that all earlier commands must complete first.
+   */
+  hasChanged({ shard, bucket }: BucketRoute): boolean {
+    if (bucket === undefined) return false;
+    return this.#last.size >= REMEMBERED_MAX || (this.#last.get(bucket) ?? shard) !== shard;
+  }
+
+  sent({ shard, bucket, last = shard }: BucketRoute): void {
+    if (bucket === undefined) return;
+    if (this.#last.size >= REMEMBERED_MAX) this.#last.clear();
+    this.#last.set(bucket, last);
+    this.#used.add(shard);
+  }
+
+  /** Whether the client may have cursors on shards other than the meta shard. */
+  get usesSeveralShards(): boolean {
+    return this.#used.size > 1;
+  }
+
+  /** Runs BUCKET.CURSORS on every shard that the client has used, and merges the replies. */
+  readonly listCursors = async (
+    parts: RoutingContext,
+    command: SentCommand,
+    reply: ReplyWriter,
+  ) => {
+    const shards = [...this.#used].filter(
+      (shard) => shard === META_SHARD || parts.links.linkToken(shard),
+    );
+    const replies = await Promise.all(shards.map((shard) => parts.runOnShard(shard, command)));
+    const error = firstError(replies);
+    if (error !== undefined) return reply.raw(error);
+    const maps = replies.map(replyElements);
+    const kinds = (maps[0] ?? []).filter((_, at) => at % 2 === 0);
+    reply.map(kinds.length);
+    for (const [at, kind] of kinds.entries()) {
+      const items = maps.flatMap((each) => replyElements(each[2 * at + 1] as Buffer));
+      reply.raw(kind);
+      reply.map(items.length / 2);
+      for (const item of items) reply.raw(item);
+    }
+    return undefined;
+  };
+}
+
+/** Sets the client's `cursorHome`, if this is its first command that can open a cursor. */
+export function initCursorHomeShard(
+  parts: RoutingContext,
+  { spec }: SentCommand,
+  shard: number,
+): void {
+  if (parts.client.cursorHome !== undefined || !withCursor.test(spec.name)) return;
+  parts.client.cursorHome = shard;
+  parts.forwarder.context++;
+}
+
+/**
+ * Returns the shard of a command's cursor. If that shard is down, the meta shard reports the error.
+ */
+export function cursorShard(
+  { links, client }: RoutingContext,
+  { spec, args }: SentCommand,
+): number {
+  if (spec.name !== "BUCKET.ADVANCE" && spec.name !== "BUCKET.CLOSE") return META_SHARD;
+  const shard = shardOfCursor(client, Number(String(args[1])));
+  return links.linkToken(shard) === undefined ? META_SHARD : shard;
+}

@@ -1,0 +1,288 @@
+/**
+ * Runs a script that uses several shards, as one cross-shard transaction.
+ *
+ * Lua cannot wait, so the script restarts whenever a command needs another process. Completed
+ * commands are not repeated; their replies are replayed.
+ *
+ * Commands on keys run locally on fetched rows (cross-shard-work.ts). When a row is missing, the
+ * script continues for a while with guessed replies, so that one fetch serves many commands. A
+ * command on other data or on the whole keyspace ends the run, and is sent to its shards as in
+ * BEGIN … COMMIT.
+ */
+import { CronosError } from "../../../base/errors.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
+import type { ScriptHost } from "../../../engine/scripts/redis-library.ts";
+import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
+import type { Value } from "../../../lua/runtime/values.ts";
+import { LockPlan } from "../../../sharding/keys/several-keys.ts";
+import { runAcrossShards, unwrapOutcome } from "../../../sharding/keys/cross-shard-work.ts";
+import type { AttemptOutcome, CrossShardWork } from "../../../sharding/keys/cross-shard-work.ts";
+import {
+  reasonLocksNeeded,
+  unknownToAborted,
+  abortedError,
+} from "../../../sharding/links/local-shard.ts";
+import type { CountedCommand, SingleShardScript } from "../command.ts";
+import { TransactionError } from "../reply-error.ts";
+import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
+import { runCommand } from "../run-command.ts";
+import { writeResult } from "../scripts/evaluation.ts";
+import { replyToLua } from "../scripts/reply-to-lua.ts";
+import { ScriptCommands } from "../scripts/script-commands.ts";
+import { errorOfReply, failsTransaction } from "../transaction-failure.ts";
+import { DeferredCommand } from "./deferred-command.ts";
+import { runOnAllShards } from "./fan-out.ts";
+import { ignoresReceipts } from "./ignored-receipts.ts";
+import type { RoutingContext } from "./routing-context.ts";
+import { isWrite, keyNames, routeOfCommand } from "./command-routes.ts";
+import { firstError } from "./read-reply.ts";
+import { errorReply, hasNamespace, captureReply } from "./run-locally.ts";
+import { isDeferredToCommit } from "./topic-routes.ts";
+
+const RUNS_MAX = 5_000;
+/**
+ * A run may guess this many replies, plus two per command it completes, so the total cost is
+ * linear.
+ */
+const GUESSES_MIN = 16;
+const endOfRun = new Error("The script needs another process");
+
+/** Runs a script in a cross-shard transaction, and resolves with its reply. */
+export function runCrossShardScript(parts: RoutingContext, call: ScriptCall): Promise<Buffer> {
+  const { coordinator, client, found } = parts;
+  const seed = client.session.random.below(2 ** 31);
+  const plan = (): LockPlan => {
+    const keys = new LockPlan(coordinator);
+    keys.isWrite = !call.isReadOnly;
+    if (call.keys.length === 0) keys.addShard(META_SHARD);
+    return keys.addKeys(coordinator.namespaceIdOf(client.session.namespaceName) ?? 0, call.keys);
+  };
+  const run = (work: CrossShardWork) => new CrossShardScript(parts, work, call).complete(seed);
+  // The script may have run SELECT, so other shards need the client's context again.
+  return runAcrossShards(coordinator, { plan, found }, run).finally(
+    () => parts.forwarder.context++,
+  );
+}
+
+/** Lets another shard run the script, or coordinate it. */
+export async function sendScript(
+  parts: RoutingContext,
+  call: ScriptCall,
+  { shard, args }: SingleShardScript,
+) {
+  await parts.links.whenUp(shard);
+  parts.forwarder.context++;
+  // After a restart, that shard may not know the script by its hash.
+  const name = call.name.replace("evalsha", "eval");
+  const sent = name === call.name ? args : args.with(0, Buffer.from(call.script.source, "latin1"));
+  return parts.forwarder.ask(shard, { name: Buffer.from(name), args: sent }, "parts");
+}
+
+class CrossShardScript implements ScriptHost {
+  readonly #parts: RoutingContext;
+  readonly #work: CrossShardWork;
+  readonly #call: ScriptCall;
+  readonly #commands: ScriptCommands;
+  readonly #replies: Buffer[] = [];
+  /** The first command that has no reply yet. It has already passed the checks. */
+  #next: { readonly command: CountedCommand; readonly version: RespVersion } | undefined;
+  #position = 0;
+  #guessesLeft = 0;
+  /** Whether commands were sent to shards, so that a failure must abort the whole transaction. */
+  #hasSent = false;
+
+  constructor(parts: RoutingContext, work: CrossShardWork, call: ScriptCall) {
+    this.#parts = parts;
+    this.#work = work;
+    this.#call = call;
+    this.#commands = new ScriptCommands(parts.client, call.keys, call.isReadOnly);
+  }
+
+  async complete(seed: number): Promise<Buffer> {
+    const { client, coordinator } = this.#parts;
+    const {
+      session,
+      server: { clock },
+    } = client;
+    const { namespaceName } = session;
+    try {
+      if (hasNamespace(client)) this.#work.expect(this.#call.keys);
+      for (let runs = 0, spentMs = 0; runs < RUNS_MAX; runs++) {
+        await (this.#work.isGuessing ? this.#work.fetch() : this.#sendNext());
+        const since = clock.monotonic();
+        const reply = this.#run(seed, spentMs);
+        if (reply !== undefined) return reply;
+        spentMs += clock.monotonic() - since;
+      }
+      const why = `it needed more than ${RUNS_MAX} round trips between shards`;
+      throw new CronosError("TOO_LARGE", `Script was stopped and rolled back: ${why}`);
+    } catch (error) {
+      if (this.#hasSent) coordinator.fail(unknownToAborted(error));
+      throw error;
+    } finally {
+      if (session.namespaceName !== namespaceName) session.enterNamespace(namespaceName);
+    }
+  }
+
+  call(words: readonly string[], version: RespVersion): Value {
+    const known = this.#replies[this.#position++];
+    if (known !== undefined) return replyToLua(known);
+    if (this.#work.isGuessing) return this.#guess(words, version);
+    try {
+      this.#next ??= { command: this.#commands.checked(words), version };
+    } catch (error) {
+      return replyToLua(this.#record({ error }));
+    }
+    const { command } = this.#next;
+    if (isSent(command)) throw endOfRun;
+    const outcome = this.#attempt(command, version);
+    return this.#work.isGuessing ? guessed(outcome) : replyToLua(this.#record(outcome));
+  }
+
+  mayCall(words: readonly string[]): boolean | undefined {
+    return this.#commands.mayCall(words);
+  }
+
+  /** Runs the script once. Returns its reply, or undefined if it must run again. */
+  #run(seed: number, spentMs: number): Buffer | undefined {
+    const { client } = this.#parts;
+    const { engine, clients } = client.server;
+    this.#position = 0;
+    this.#guessesLeft = GUESSES_MIN;
+    const convert = (result: Value, version: RespVersion): Buffer => {
+      if (this.#next !== undefined) throw endOfRun;
+      return captureReply(client, (reply) => {
+        if (writeResult(result, reply, version)) clients.stats.countsFor(this.#call.name).failed++;
+      }) as Buffer;
+    };
+    try {
+      return engine.scripts.call({ ...this.#call, host: this, seed, spentMs, convert });
+    } catch (error) {
+      if (error === endOfRun || this.#work.isGuessing) return undefined;
+      throw error;
+    }
+  }
+
+  #guess(words: readonly string[], version: RespVersion): Value {
+    const command = this.#commands.permitted(words);
+    if (this.#guessesLeft-- === 0 || command?.spec.name === "select") throw endOfRun;
+    if (command === undefined || routeOfCommand(command) !== "keys") return false;
+    return guessed(this.#attempt(command, version));
+  }
+
+  #attempt(command: CountedCommand, version: RespVersion): AttemptOutcome<Buffer> {
+    const { client } = this.#parts;
+    const { spec, args } = command;
+    if (routeOfCommand(command) === "keys" && hasNamespace(client))
+      this.#work.expect(keyNames(command));
+    return this.#work.attempt(() => {
+      const handle = (reply: ReplyWriter) => spec.handler(client, args, reply);
+      const reply = captureReply({ server: client.server, version }, handle);
+      if (!(reply instanceof Promise)) return reply;
+      reply.catch(() => undefined);
+      throw new TransactionError(`ERR ${spec.name} must not wait inside a script`);
+    });
+  }
+
+  /**
+   * Counts the pending command and saves its reply for replay. Throws errors that undo the script.
+   */
+  #record(outcome: AttemptOutcome<Buffer>): Buffer {
+    const { client } = this.#parts;
+    const command = this.#next?.command;
+    let bytes: Buffer;
+    try {
+      const run = (): void => void unwrapOutcome(outcome);
+      if (command)
+        void captureReply(client, (reply) => runCommand(client, { ...command, run }, reply));
+      bytes = unwrapOutcome(outcome);
+    } catch (error) {
+      if (failsTransaction(error)) throw error;
+      bytes = errorReply(error);
+      client.server.clients.stats.error(bytes.toString("utf8", 1));
+    }
+    this.#next = undefined;
+    this.#guessesLeft += 2;
+    this.#work.rows.count(bytes.length);
+    this.#replies.push(bytes);
+    return bytes;
+  }
+
+  async #sendNext(): Promise<void> {
+    if (this.#next === undefined) return;
+    const { client, forwarder } = this.#parts;
+    const own = client.version;
+    client.version = this.#next.version;
+    forwarder.context++;
+    try {
+      const value = await this.#send(this.#next.command);
+      this.#record(firstError([value]) === undefined ? { value } : { error: errorOfReply(value) });
+    } finally {
+      client.version = own;
+    }
+  }
+
+  async #send(command: CountedCommand): Promise<Buffer> {
+    const parts = this.#parts;
+    const { found } = this.#work;
+    const { client, coordinator } = parts;
+    if (isDeferredToCommit(parts, command)) return this.#changeEvents(command);
+    const place = routeOfCommand(command);
+    const id =
+      place === "map" ? coordinator.namespaceIdOf(client.session.namespaceName) : undefined;
+    const isNewMap = id !== undefined && !found.maps.has(id);
+    const isNewBucket = !found.usesBuckets && parts.needsBuckets(command);
+    found.usesBuckets ||= isNewBucket;
+    const isNew = isNewMap || isNewBucket || (place === "keyspace" && !found.usesAllKeys);
+    this.#hasSent = true;
+    found.usesAllKeys ||= place === "keyspace";
+    found.usesMeta ||= place === "meta";
+    if (id !== undefined) found.maps.add(id);
+    if (isNew && coordinator.isLocked) throw abortedError(reasonLocksNeeded);
+    if (place === "keyspace") {
+      await this.#work.flush();
+      const reply = Promise.resolve(
+        captureReply(client, (own) => runOnAllShards(parts, command, own)),
+      );
+      return reply.catch((error: unknown) => {
+        if (!failsTransaction(error) && coordinator.failure === undefined) return errorReply(error);
+        throw error;
+      });
+    }
+    const shard = place === "map" ? parts.ownerOfMap : META_SHARD;
+    await coordinator.join(shard);
+    coordinator.use(shard, isWrite(command));
+    return parts.runOnShard(shard, command);
+  }
+
+  /**
+   * Defers a command that changes events. Predicting its result blocks other publishers until the
+   * commit, so most scripts get QUEUED instead.
+   */
+  async #changeEvents(command: CountedCommand): Promise<Buffer> {
+    const { client, coordinator } = this.#parts;
+    const { script, keys } = this.#call;
+    const isOfMeta = keys.every((key) => coordinator.ownerOf(key) === META_SHARD);
+    this.#hasSent = true;
+    try {
+      const deferred = new DeferredCommand(this.#parts, command, this.#work.found);
+      return await captureReply(client, (reply) => {
+        const isIgnored = command.spec.name === "EVENT.PUBLISH" && ignoresReceipts(script);
+        if (isIgnored && coordinator.isLocked) return deferred.queueUnchecked(reply);
+        return isOfMeta && coordinator.isLocked ? deferred.predict(reply) : deferred.queue(reply);
+      });
+    } catch (error) {
+      if (!failsTransaction(error) && coordinator.failure === undefined) return errorReply(error);
+      throw error;
+    }
+  }
+}
+
+function isSent(command: CountedCommand): boolean {
+  const place = routeOfCommand(command);
+  return place === "keyspace" || place === "map" || place === "meta";
+}
+
+function guessed(outcome: AttemptOutcome<Buffer>): Value {
+  return "value" in outcome ? replyToLua(outcome.value) : false;
+}

@@ -1,0 +1,79 @@
+/**
+ * Supports a MULTI that changes the namespace tree and then uses it. The change takes effect when
+ * the meta shard commits, but the other shards run their commands before that. So the outcome is
+ * predicted on this process's copy of the tree, and the commit fails if the prediction was wrong.
+ */
+import { assumedNamespaceIn } from "../../../engine/keys/assumed-namespace.ts";
+import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { accessDenial } from "../access.ts";
+import type { RespClient, SentCommand } from "../command.ts";
+import type { RoutingContext } from "./routing-context.ts";
+import { fullCommandName, routeOfCommand } from "./command-routes.ts";
+import { captureReply } from "./run-locally.ts";
+import { changesEvents } from "./topic-routes.ts";
+
+/**
+ * The predicted state, after a command, of the current namespace and of any requested namespace.
+ */
+export type PredictedNamespaces = readonly [
+  current: AssumedNamespace,
+  ...asked: AssumedNamespace[],
+];
+
+export function changesNamespaceTree(command: SentCommand): boolean {
+  return /^namespace\|(?:create|move|remove)$/.test(fullCommandName(command));
+}
+
+export function switchesNamespace(command: SentCommand): boolean {
+  return fullCommandName(command) === "namespace|use" || command.spec.name === "select";
+}
+
+/**
+ * Predicts the namespaces after each tree change and each later namespace switch, by queue index.
+ */
+export function predictNamespaces(
+  { client, coordinator }: RoutingContext,
+  commands: readonly SentCommand[],
+): ReadonlyMap<number, PredictedNamespaces> {
+  const foreseen = new Map<number, PredictedNamespaces>();
+  const first = commands.findIndex(changesNamespaceTree);
+  const isAffected = (each: SentCommand) => {
+    return (
+      switchesNamespace(each) || changesEvents(each) || /^(?:key|map)/.test(routeOfCommand(each))
+    );
+  };
+  if (first < 0 || !commands.slice(first).some(isAffected)) return foreseen;
+  const { session } = client;
+  const { namespaceName } = session;
+  coordinator.dryRun((tx) => {
+    for (const [at, command] of commands.entries()) {
+      if (!switchesNamespace(command) && !changesNamespaceTree(command)) continue;
+      session.within(tx, () => tryCommand(client, command));
+      if (at >= first)
+        foreseen.set(at, [assumedNamespaceIn(tx, session.namespaceName), ...asked(tx, command)]);
+    }
+  });
+  session.enterNamespace(namespaceName);
+  return foreseen;
+}
+
+function tryCommand(client: RespClient, { spec, args }: SentCommand): void {
+  if (accessDenial(client, spec, args) !== undefined) return;
+  try {
+    void captureReply(client, (reply) => spec.handler(client, args, reply));
+  } catch {
+    // The command changed nothing. It reports its error when it really runs.
+  }
+}
+
+function asked(tx: Transaction, command: SentCommand): AssumedNamespace[] {
+  try {
+    return fullCommandName(command) === "namespace|use"
+      ? [assumedNamespaceIn(tx, String(command.args[1]))]
+      : [];
+  } catch {
+    // The path is malformed, so the outcome does not depend on the tree.
+    return [];
+  }
+}

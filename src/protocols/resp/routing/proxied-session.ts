@@ -1,0 +1,452 @@
+/**
+ * Runs a proxied session: the commands on this shard of a client that is connected to another
+ * process. Commands arrive in batches and run in order. Replies are sent back once they are
+ * durable, with pushes between them.
+ *
+ * No command runs while the other process holds more than WINDOW_BYTES of unsent replies. So a
+ * client that does not read uses no more memory here than on a direct connection.
+ */
+import { must } from "../../../base/assert.ts";
+import { Fifo } from "../../../base/fifo.ts";
+import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
+import type { Branch } from "../../../sharding/transactions/branch.ts";
+import type { SlotRoutes } from "../../../sharding/placement/routes.ts";
+import type { UnblockReason } from "../../clients.ts";
+import { ConnectedClient } from "../client.ts";
+import { needsWriteCapacity } from "../command-writes.ts";
+import type {
+  ClientConnection,
+  CommandRouter,
+  CommandSpec,
+  CountedCommand,
+  OutgoingPubSubMessage,
+  NamespacedConsumedTopic,
+  RespClient,
+  SingleShardScript,
+} from "../command.ts";
+import { dispatch } from "../dispatch.ts";
+import { transactionRole } from "../in-transaction.ts";
+import { MultiQueue } from "../multi-queue.ts";
+import { RequestParser, requestLimits } from "../parser.ts";
+import { errorText } from "../reply-error.ts";
+import { ReplyWriter } from "../reply-writer.ts";
+import type { ReplySlab } from "../reply-writer.ts";
+import type { ListeningServer } from "../resp-server.ts";
+import { recordCommandDuration, TIMING_SAMPLE_INTERVAL } from "../run-command.ts";
+import { resolveSubcommand } from "../subcommands.ts";
+import { abortOnFatalError } from "../transaction-failure.ts";
+import { runAfterHolds } from "./run-after-holds.ts";
+import {
+  runWhenAdmitted,
+  connectionClosedError,
+  clientContextOf,
+  applyClientContext,
+  errorReply,
+  canSkipAdmission,
+  localWritesSettled,
+  runAtCommit,
+} from "./run-locally.ts";
+import type { ClientContext, LocalShardSession } from "./run-locally.ts";
+import { moveTopicsToMetaShard } from "./topic-routes.ts";
+
+const WINDOW_BYTES = 2 * 1024 * 1024;
+const batchLimits = { ...requestLimits, queryBytes: Number.POSITIVE_INFINITY };
+
+/**
+ * How the commands of a batch are run:
+ *
+ *   commands   as if the client had sent them to this process
+ *   parts      as parts of commands that the client's process has already checked and counted
+ *   queued     as MULTI and its commands, without replies, for a following EXEC
+ *   commit     when the transaction commits on this shard; the replies only confirm receipt
+ */
+export type BatchKind = "commands" | "parts" | "queued" | "commit";
+
+export interface ProxiedClientIdentity {
+  readonly id: number;
+  readonly remoteAddress: string;
+  readonly localAddress: string;
+  /** Whether the client's process accepts relayed pub/sub messages. Release 0.2.0 does not. */
+  readonly relaysMessages?: boolean;
+}
+
+/**
+ * A batch of forwarded commands. `context` is present only if it changed since the previous batch.
+ */
+export type CommandBatch = readonly [
+  kind: BatchKind,
+  mapVersion: number,
+  commands: Buffer,
+  context?: (ClientContext & ProxiedClientIdentity & { readonly isTracking: boolean }) | undefined,
+  transaction?: string | undefined,
+  isInExec?: boolean,
+];
+
+/** The messages that a proxied session sends to its client's process. */
+export interface ProxiedSessionOutput {
+  /** Sends consecutive replies. `ends` holds the end offset of each reply. */
+  replies(bytes: Buffer, ends: readonly number[]): void;
+  push(bytes: Buffer): void;
+  publish(message: OutgoingPubSubMessage): void;
+  consumes(all: readonly NamespacedConsumedTopic[]): void;
+  /** Closes the client's connection: the outcome of a write is unknown. */
+  abort(): void;
+}
+
+export interface ProxiedSessionParts {
+  readonly server: ListeningServer;
+  readonly routes: SlotRoutes;
+  readonly branch: Branch;
+  readonly slab: ReplySlab;
+  readonly output: ProxiedSessionOutput;
+  readonly waits: CommandRouter["waits"];
+  readonly shards: NonNullable<CommandRouter["shards"]>;
+  readonly routerFor: (client: RespClient) => CommandRouter;
+}
+
+export class ProxiedSession implements ClientConnection, LocalShardSession {
+  readonly client: ConnectedClient;
+  readonly branch: Branch;
+  version = 0;
+  readonly #parts: ProxiedSessionParts;
+  readonly #relaysMessages: boolean;
+  readonly #batches = new Fifo<CommandBatch>();
+  readonly #parser = new RequestParser(batchLimits);
+  readonly #reply: ReplyWriter;
+  #kind: BatchKind = "commands";
+  /** The id of the transaction that the commands of the current batch belong to. */
+  #transaction: string | undefined;
+  #knownName: Buffer | undefined;
+  #known: CommandSpec | undefined;
+  #ends: number[] = [];
+  /** The index in #ends of the first reply that depends on an in-flight write, or -1. */
+  #dependent = -1;
+  /** The tail of the chain of sends, while any of them is waiting for durability. */
+  #sending: Promise<void> | undefined;
+  #pushes: Buffer[] = [];
+  readonly #sentCallbacks: ((isSent: boolean) => void)[] = [];
+  /**
+   * A second client that coordinates cross-shard scripts. The main client cannot, because its
+   * session is a branch of the other process's transactions.
+   */
+  #scriptClient: ConnectedClient | undefined;
+  #untimed = 0;
+  #unreadBytes = 0;
+  #isWorking = false;
+  #isWaiting = false;
+  #isClosed = false;
+
+  constructor(parts: ProxiedSessionParts, identity: ProxiedClientIdentity) {
+    const { server, branch, output } = parts;
+    this.#parts = parts;
+    this.#relaysMessages = identity.relaysMessages === true;
+    this.branch = branch;
+    this.#reply = new ReplyWriter(parts.slab);
+    this.#reply.onError = server.clients.stats.error;
+    this.client = new ConnectedClient(server, {
+      ...identity,
+      session: branch.session,
+      connection: this,
+      connectedAt: server.clock.now(),
+      encoder: server.encoder,
+      consumes: new ObservedSet((all) => output.consumes(all)),
+    });
+    this.client.router = {
+      waits: parts.waits,
+      shards: parts.shards,
+      runCrossShardScript: (call, whole) => this.#runCrossShardScript(call, whole),
+      run: (command, reply) => {
+        if (this.#isClosed) return undefined;
+        if (canSkipAdmission(this, command)) return this.#run(command, reply);
+        return runWhenAdmitted(this, command, () => this.#run(command, reply));
+      },
+    };
+  }
+
+  #run(command: CountedCommand, reply: ReplyWriter): void | Promise<void> {
+    if (this.#isClosed) return undefined;
+    this.#checkTransaction(command);
+    return runAfterHolds(this.client, command, reply);
+  }
+
+  #checkTransaction({ spec }: CountedCommand): void {
+    if (this.#transaction === undefined || transactionRole(spec.name) !== "part") return;
+    this.branch.checkTransaction(this.#transaction);
+  }
+
+  take(batch: CommandBatch): void {
+    this.#batches.push(batch);
+    this.#work();
+  }
+
+  /** Records that the client's process has sent this many reply bytes to the client. */
+  read(bytes: number): void {
+    this.#unreadBytes -= bytes;
+    this.#work();
+  }
+
+  cancel(why: UnblockReason): void {
+    if (this.client.cancelWait !== undefined) this.client.cancelWait(why);
+    // A command that has just arrived may not have started to block yet.
+    else this.#parts.server.clock.soon(() => this.client.cancelWait?.(why));
+  }
+
+  destroy(): void {
+    this.#isClosed = true;
+    this.client.reset();
+    this.client.session.close();
+    this.#scriptClient?.reset();
+    this.#parts.output.abort();
+    for (const callback of this.#sentCallbacks.splice(0)) callback(false);
+  }
+
+  closeAfterReplies(): void {}
+
+  isBlocked(): boolean {
+    return false;
+  }
+
+  get waitingBytes(): { readonly input: number; readonly output: number } {
+    return { input: 0, output: this.#unreadBytes };
+  }
+
+  push(bytes: Buffer): void {
+    this.#pushes.push(bytes);
+    if (!this.#isWorking) this.#sendPushes();
+  }
+
+  relayMessage(message: OutgoingPubSubMessage): boolean {
+    if (!this.#relaysMessages || this.#isClosed) return false;
+    this.#parts.output.publish(message);
+    return true;
+  }
+
+  whenSent(callback: (isSent: boolean) => void): void {
+    if (this.#isClosed) callback(false);
+    else this.#sentCallbacks.push(callback);
+  }
+
+  sent(): void {
+    for (const callback of this.#sentCallbacks.splice(0)) callback(true);
+  }
+
+  async #runCrossShardScript(
+    call: ScriptCall,
+    whole: SingleShardScript | undefined,
+  ): Promise<Buffer> {
+    await localWritesSettled(this.client);
+    if (this.#isClosed) throw connectionClosedError();
+    const { server, routerFor } = this.#parts;
+    const { id, remoteAddress, localAddress, connectedAt } = this.client;
+    const about = { id, remoteAddress, localAddress, connectedAt, encoder: server.encoder };
+    const deputy = (this.#scriptClient ??= new ConnectedClient(server, {
+      ...about,
+      session: server.engine.openSession(),
+      connection: this,
+    }));
+    applyClientContext(deputy, clientContextOf(this.client));
+    return (deputy.router ??= routerFor(deputy)).runCrossShardScript(call, whole);
+  }
+
+  #work(): void {
+    if (this.#isWorking) return;
+    this.#isWorking = true;
+    while (!this.#isWaiting && !this.#isClosed) {
+      if (this.#unreadBytes + this.#reply.length > WINDOW_BYTES) break;
+      if (this.#parser.next()) this.#runNext();
+      else if (!this.#nextBatch()) break;
+    }
+    this.#isWorking = false;
+    this.#flush();
+  }
+
+  #nextBatch(): boolean {
+    const batch = this.#batches.shift();
+    if (batch === undefined) return false;
+    const [kind, version, commands, context, transaction, isInExec = false] = batch;
+    this.client.isInForwardedExec = isInExec;
+    this.#transaction = transaction;
+    this.#kind = kind;
+    this.version = version;
+    this.#parser.push(commands);
+    if (context !== undefined) {
+      applyClientContext(this.client, context);
+      this.#reply.version = context.version;
+      // Writes that are already in flight cause no invalidation, so the client must see them now.
+      if (context.isTracking) this.client.session.seeNewest();
+    }
+    const reached = this.#parts.routes.whenVersion(version);
+    if (reached !== undefined) this.#wait(reached);
+    return true;
+  }
+
+  #runNext(): void {
+    const { name, args } = this.#parser;
+    const { client } = this;
+    const { table, clients } = this.#parts.server;
+    if (name !== this.#knownName) {
+      this.#known = table.find(name);
+      this.#knownName = name;
+    }
+    const spec = must(this.#known);
+    const isWrite = needsWriteCapacity({ spec, args });
+    const room = isWrite && this.#kind !== "queued" ? client.session.room() : undefined;
+    if (this.#kind === "commands" && room === undefined) {
+      return this.#answer(this.#dispatch({ name, spec, args, counts: client.counts }));
+    }
+    const command = {
+      name,
+      spec,
+      args,
+      counts: clients.stats.countsFor(resolveSubcommand(spec, args).name),
+    };
+    if (this.#kind === "queued") {
+      if (client.queue instanceof MultiQueue) client.queue.add(command);
+      else client.queue = new MultiQueue();
+      return undefined;
+    }
+    const run =
+      this.#kind === "commands" ? () => this.#dispatch(command) : () => this.#part(command);
+    return this.#answer(room === undefined ? run() : room.then(run));
+  }
+
+  #dispatch(command: CountedCommand): void | Promise<void> {
+    const { client } = this;
+    const { clock, clients } = this.#parts.server;
+    const { flags } = command.spec;
+    const isSampled = this.#untimed++ % TIMING_SAMPLE_INTERVAL === 0 || clients.timesAll;
+    const isTimed = isSampled || !flags.includes("fast");
+    const since = isTimed && !flags.includes("blocking") ? clock.monotonic() : undefined;
+    const done = dispatch(client, command, this.#reply);
+    if (command.spec.name === "exec") return this.#endQueue(done);
+    if (since === undefined) return done;
+    const note = (): void => recordCommandDuration(client, command, clock.monotonic() - since);
+    return done === undefined ? note() : done.then(note);
+  }
+
+  /** Clears the MULTI queue after EXEC, even if EXEC was rejected before it ran. */
+  #endQueue(done?: void | Promise<void>): void | Promise<void> {
+    if (done !== undefined) return done.then(() => this.#endQueue());
+    this.client.queue = undefined;
+    return this.client.session.unwatch();
+  }
+
+  #part(command: CountedCommand): void | Promise<void> {
+    const reply = this.#reply;
+    let before = reply.length;
+    const { transaction } = this.client.session;
+    const fail = (error: unknown): void => {
+      abortOnFatalError(transaction, error);
+      reply.rewind(before);
+      reply.error(errorText(error));
+    };
+    try {
+      if (this.#kind === "commit") {
+        this.branch.checkTransaction(this.#transaction);
+        runAtCommit(this, command);
+        return moveTopicsToMetaShard(this.client, [command])?.then(() => reply.ok()) ?? reply.ok();
+      }
+      const run = (): void | Promise<void> => {
+        this.#checkTransaction(command);
+        return command.spec.handler(this.client, command.args, reply);
+      };
+      const done = runWhenAdmitted(this, command, run);
+      // Earlier replies have been flushed by the time the promise rejects.
+      before = 0;
+      return done?.catch(fail);
+    } catch (error) {
+      return fail(error);
+    }
+  }
+
+  #answer(done: void | Promise<void>): void {
+    if (done === undefined) this.#replied();
+    else this.#wait(done.then(() => this.#replied()));
+  }
+
+  #replied(): void {
+    if (this.#dependent < 0 && this.client.session.pending) this.#dependent = this.#ends.length;
+    this.#ends.push(this.#reply.length);
+  }
+
+  #wait(promise: Promise<void>): void {
+    this.#isWaiting = true;
+    const goOn = (): void => {
+      this.#isWaiting = false;
+      this.#work();
+    };
+    promise.then(goOn, goOn);
+  }
+
+  #flush(): void {
+    const ends = this.#ends;
+    const dependent = this.#dependent;
+    if (ends.length > 0) {
+      const { output } = this.#parts;
+      const bytes = this.#reply.take() ?? Buffer.alloc(0);
+      this.#ends = [];
+      this.#dependent = -1;
+      this.#unreadBytes += bytes.length;
+      const settled = dependent < 0 ? undefined : this.client.session.settled();
+      this.#send(settled, (failure) => {
+        if (failure === undefined) return output.replies(bytes, ends);
+        const kept = ends[dependent - 1] ?? 0;
+        const error = errorReply(failure.error);
+        const errors = ends.slice(dependent).map(() => error);
+        const others = errors.map((_, at) => kept + (at + 1) * error.length);
+        const changed = Buffer.concat([bytes.subarray(0, kept), ...errors]);
+        this.#unreadBytes += changed.length - bytes.length;
+        return output.replies(changed, [...ends.slice(0, dependent), ...others]);
+      });
+    }
+    this.#sendPushes();
+  }
+
+  #sendPushes(): void {
+    for (const push of this.#pushes.splice(0)) {
+      this.#unreadBytes += push.length;
+      this.#send(undefined, () => this.#parts.output.push(push));
+    }
+  }
+
+  /** Calls `send` after all earlier sends, once `settled` has resolved or rejected. */
+  #send(settled: Promise<void> | undefined, send: (failure?: { error: unknown }) => void): void {
+    const before = this.#sending;
+    if (settled === undefined && before === undefined) return send();
+    const ready = before === undefined ? must(settled) : before.then(() => settled);
+    const end = (failure?: { error: unknown }): void => {
+      if (this.#sending === sending) this.#sending = undefined;
+      send(failure);
+    };
+    const sending: Promise<void> = ready.then(
+      () => end(),
+      (error: unknown) => end({ error }),
+    );
+    this.#sending = sending;
+  }
+}
+
+/**
+ * A set of consumed topics that reports every change to the client's process. That process lists
+ * the topics, and disconnects the client if its user loses permission.
+ */
+class ObservedSet extends Set<NamespacedConsumedTopic> {
+  readonly #onChange: (all: readonly NamespacedConsumedTopic[]) => void;
+
+  constructor(callback: (all: readonly NamespacedConsumedTopic[]) => void) {
+    super();
+    this.#onChange = callback;
+  }
+
+  override add(item: NamespacedConsumedTopic): this {
+    super.add(item);
+    this.#onChange([...this]);
+    return this;
+  }
+
+  override delete(item: NamespacedConsumedTopic): boolean {
+    const wasThere = super.delete(item);
+    this.#onChange([...this]);
+    return wasThere;
+  }
+}

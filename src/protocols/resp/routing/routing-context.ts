@@ -1,0 +1,104 @@
+/** Holds the per-client state that commands need to run on other shards. */
+import { keySlot } from "../../../base/crc16.ts";
+import type { Links } from "../../../cluster/links.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
+import type { DiscoveredLocks } from "../../../sharding/keys/discovered-locks.ts";
+import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
+import type { Shards } from "../../../sharding/shards.ts";
+import type { RespClient, SentCommand } from "../command.ts";
+import { abortOnFatalError } from "../transaction-failure.ts";
+import { Forwarder } from "./forwarder.ts";
+import type { ForwarderHost } from "./forwarder.ts";
+import { keyArguments } from "./command-routes.ts";
+import { runWhenAdmitted, errorReply, captureReply } from "./run-locally.ts";
+import type { LocalShardSession } from "./run-locally.ts";
+import type { SharedClients } from "./shared-clients.ts";
+
+/** The placeholder shard number of a command whose keys are on several shards. */
+export const MULTIPLE_SHARDS = -1;
+
+export interface RoutingHost extends ForwarderHost {
+  readonly shared: SharedClients;
+}
+
+export class RoutingContext implements LocalShardSession {
+  readonly client: RespClient;
+  readonly shards: Shards;
+  readonly links: Links;
+  readonly shared: SharedClients;
+  readonly forwarder: Forwarder;
+  readonly coordinator: Coordinator;
+  /** The locks that earlier attempts of the running EXEC found to be needed. */
+  found: DiscoveredLocks | undefined;
+  /** Whether the running EXEC creates, moves or removes namespaces. */
+  changesTree = false;
+
+  constructor(client: RespClient, host: RoutingHost) {
+    this.client = client;
+    this.shards = host.shards;
+    this.links = host.shards.links;
+    this.shared = host.shared;
+    this.forwarder = new Forwarder(client, host);
+    this.coordinator = this.forwarder.coordinator;
+  }
+
+  get branch(): LocalShardSession["branch"] {
+    return this.coordinator.branch;
+  }
+
+  get version(): number {
+    return this.coordinator.map.version;
+  }
+
+  /** Returns the shard that owns all keys of a command, or `MULTIPLE_SHARDS`. */
+  ownerOf(command: SentCommand): number {
+    const { map } = this.coordinator;
+    const {
+      spec: { keys, findKeys },
+      args,
+    } = command;
+    if (command.spec.readsOtherKeys?.(args) === true) return MULTIPLE_SHARDS;
+    const isFirstOnly = keys?.first === 1 && keys.last === 1 && findKeys === undefined;
+    if (isFirstOnly) return map.ownerOf(keySlot(args[0] as Buffer));
+    // A script may need locks or shards that only the transaction's coordinator can add.
+    if (command.spec.group === "scripting" && this.coordinator.isOpen) return MULTIPLE_SHARDS;
+    let owner: number | undefined;
+    for (const key of keyArguments(command)) {
+      const own = map.ownerOf(keySlot(key));
+      if (owner !== undefined && own !== owner) return MULTIPLE_SHARDS;
+      owner = own;
+    }
+    // A script without keys runs on the meta shard, where it can use events and documents.
+    return owner ?? (command.spec.group === "scripting" ? META_SHARD : this.links.own);
+  }
+
+  /** The shard that has the ordered map of the client's namespace. */
+  get ownerOfMap(): number {
+    return this.coordinator.ownerOfMap(this.client.session.namespaceName);
+  }
+
+  /** Whether the meta shard may need other shards for the documents of this command. */
+  needsBuckets({ spec }: SentCommand): boolean {
+    return spec.group === "document" && this.shards.documents.hasRemoteBuckets;
+  }
+
+  /**
+   * Runs a command's handler on one shard, and returns the reply or error reply. Rejects if the
+   * reply is lost.
+   */
+  async runOnShard(shard: number, command: SentCommand): Promise<Buffer> {
+    if (shard !== this.links.own) return this.forwarder.ask(shard, command, "parts");
+    const { client } = this;
+    const { transaction } = client.session;
+    try {
+      return await captureReply(client, (reply) => {
+        return runWhenAdmitted(this, command, () =>
+          command.spec.handler(client, command.args, reply),
+        );
+      });
+    } catch (error) {
+      abortOnFatalError(transaction, error);
+      return errorReply(error);
+    }
+  }
+}

@@ -1,0 +1,181 @@
+/** Runs commands on this process's shard, for local clients and for proxied sessions. */
+import { must } from "../../../base/assert.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
+import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
+import type { Branch } from "../../../sharding/transactions/branch.ts";
+import type { KeyAccess } from "../../../sharding/transactions/command-admission.ts";
+import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
+import { otherDatabases } from "../database-arguments.ts";
+import { runQueued } from "../multi-queue.ts";
+import { errorText, ReplyError } from "../reply-error.ts";
+import { ReplySlab, ReplyWriter } from "../reply-writer.ts";
+import type { RespVersion } from "../reply-writer.ts";
+import type { SessionAttributes } from "../session-attributes.ts";
+import { mapEntriesOf, isWrite, keyNames, routeOfCommand } from "./command-routes.ts";
+import { OtherShardError } from "./script-locality.ts";
+import { canChangeEventsLocally, changesEvents, moveTopicsToMetaShard } from "./topic-routes.ts";
+
+const slab = new ReplySlab();
+const noReply = Buffer.alloc(0);
+
+/** The client state that affects how a command runs, which is sent along to other shards. */
+export interface ClientContext {
+  readonly user: string;
+  readonly name: string;
+  readonly namespace: string;
+  readonly assumed: AssumedNamespace | undefined;
+  readonly version: RespVersion;
+  readonly attributes: SessionAttributes;
+  readonly cursorHome?: number | undefined;
+}
+
+export function clientContextOf(client: RespClient): ClientContext {
+  const { account, name, session, version, cursorHome } = client;
+  const attributes = { ...client.attributes };
+  const { namespaceName: namespace, assumed } = session;
+  return { user: account.name, name, namespace, assumed, version, attributes, cursorHome };
+}
+
+export function applyClientContext(client: RespClient, context: ClientContext): void {
+  const account = client.server.engine.users.find(context.user);
+  // A deleted user may run no commands.
+  client.authenticated = account !== undefined;
+  if (account !== undefined) client.switchUser(account);
+  client.name = context.name;
+  client.cursorHome = context.cursorHome;
+  client.version = context.version;
+  Object.assign(client.attributes, context.attributes);
+  const { session } = client;
+  if (session.namespaceName !== context.namespace) session.enterNamespace(context.namespace);
+  session.assumed = context.assumed;
+}
+
+/** A client's session on this shard. `version` is the slot map version that routed its commands. */
+export interface LocalShardSession {
+  readonly client: RespClient;
+  readonly branch: Branch;
+  readonly version: number;
+}
+
+/** Whether a command can skip runWhenAdmitted(), because no lock or slot move can affect it. */
+export function canSkipAdmission(
+  { branch, version }: LocalShardSession,
+  { spec }: SentCommand,
+): boolean {
+  if (spec.group === "document") return false;
+  return branch.admission.canSkipAdmit(version) && spec.group !== "event" && spec.name !== "exec";
+}
+
+/**
+ * Whether the client's namespace exists. If not, a command on keys or the ordered map needs no
+ * locks, because its handler will fail on the same lookup or on an invalid argument.
+ */
+export function hasNamespace({ session }: RespClient): boolean {
+  return tryOrUndefined(() => session.namespace) !== undefined;
+}
+
+/** Runs a command once its keys are unlocked. See CommandAdmission.admit(). */
+export function runWhenAdmitted(
+  { client, branch, version }: LocalShardSession,
+  command: SentCommand,
+  run: () => void | Promise<void>,
+): void | Promise<void> {
+  const isExec = command.spec.name === "exec";
+  const commands = isExec ? (client.queue?.commands ?? []) : [command];
+  const checked = (): void | Promise<void> => {
+    if (isExec) checkTopics(client, commands);
+    return run();
+  };
+  const admit = (): void | Promise<void> => {
+    if (branch.admission.canSkipAdmit(version)) return checked();
+    const need = needOf(commands, version);
+    const isOfOtherData = need.keys?.length === 0 && need.entries === undefined;
+    const willFail = need.keys !== undefined && !hasNamespace(client);
+    return isOfOtherData || willFail ? checked() : branch.admission.admit(need, checked);
+  };
+  const { documents } = client.server.engine;
+  const defined = command.spec.group === "document" ? documents.whenDefined() : undefined;
+  const isInside = isExec || client.session.transaction !== undefined;
+  const coming = defined ?? (isInside ? moveTopicsToMetaShard(client, commands) : undefined);
+  return coming === undefined ? admit() : coming.then(admit);
+}
+
+/** Throws OtherShardError unless the EXEC can change its events as one operation. */
+function checkTopics(client: RespClient, commands: readonly SentCommand[]): void {
+  if (commands.every((each) => !changesEvents(each) || canChangeEventsLocally(client, each)))
+    return;
+  // A router of the previous release would pass this internal error on to its client.
+  const { topics, branches, links } = must(client.router?.shards);
+  const [process = META_SHARD] = branches.clientOf(client.session.keysContext) ?? [];
+  if (links.own !== META_SHARD || !topics.places.runsEarlierRelease(process))
+    throw new OtherShardError();
+}
+
+function needOf(commands: readonly SentCommand[], version: number): KeyAccess {
+  const onKeys = commands.filter(
+    (each) => routeOfCommand(each) === "keys" || each.spec.name === "watch",
+  );
+  const onAll = commands.filter((each) => routeOfCommand(each) === "keyspace");
+  const keys = onAll.length > 0 ? undefined : onKeys.flatMap(keyNames);
+  const onMap = commands.filter((each) => each.spec.group === "zmap");
+  const used = onMap.map(mapEntriesOf);
+  const entries = used.includes("all") ? "all" : used.length > 0 ? used.flat() : undefined;
+  const writes = [...onKeys, ...onAll, ...onMap].some(isWrite);
+  return { keys, databases: onKeys.flatMap(otherDatabases), entries, isWrite: writes, version };
+}
+
+/**
+ * Waits until the client's writes on this shard are durable, so that a command on another shard
+ * takes effect after them. It never rejects, because the replies of those writes report a loss.
+ */
+export function localWritesSettled({ session }: RespClient): Promise<void> | undefined {
+  const { awaited } = session;
+  return awaited?.state === "pending" ? awaited.settled.catch(() => {}) : undefined;
+}
+
+export function connectionClosedError(): ReplyError {
+  return new ReplyError("ERR Connection is closed");
+}
+
+type Recipient = Pick<RespClient, "version" | "server">;
+
+/** Runs `run` with a separate writer, and returns the bytes it wrote. Errors are rethrown. */
+export function captureReply(
+  client: Recipient,
+  run: (reply: ReplyWriter) => void | Promise<void>,
+): Buffer | Promise<Buffer> {
+  const reply = replyWriterFor(client);
+  const done = run(reply);
+  return done === undefined ? (reply.take() ?? noReply) : done.then(() => reply.take() ?? noReply);
+}
+
+export function replyWriterFor({ version, server }: Recipient): ReplyWriter {
+  const reply = new ReplyWriter(slab);
+  reply.version = version;
+  reply.onError = server.clients.stats.error;
+  return reply;
+}
+
+export function errorReply(error: unknown): Buffer {
+  return Buffer.from(`-${errorText(error).replaceAll(/[\r\n]+/g, " ")}\r\n`);
+}
+
+/**
+ * Schedules a queued command to run in the operation that commits the branch's transaction. Its
+ * reply is appended to the branch's results.
+ */
+export function runAtCommit({ client, branch }: LocalShardSession, command: CountedCommand): void {
+  const { session } = client;
+  const context = clientContextOf(client);
+  must(session.transaction).atCommit((tx) => {
+    const last = clientContextOf(client);
+    applyClientContext(client, context);
+    try {
+      const run = (reply: ReplyWriter): void => runQueued(client, command, reply);
+      branch.results.push(session.within(tx, () => captureReply(client, run) as Buffer));
+    } finally {
+      applyClientContext(client, last);
+    }
+  });
+}

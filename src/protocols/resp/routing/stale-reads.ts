@@ -1,0 +1,142 @@
+/**
+ * Serves READONLY clients in a sharded cluster. A read of the keys or the ordered map of one shard
+ * uses this node's replica of that shard. Cross-shard reads go to the leaders, because they must
+ * see transactions atomically.
+ */
+import { must } from "../../../base/assert.ts";
+import { keySlot } from "../../../base/crc16.ts";
+import type { LinkService } from "../../../cluster/links.ts";
+import type { NodeReplicas } from "../../../sharding/copies/node-replicas.ts";
+import { ConnectedClient } from "../client.ts";
+import type {
+  ClientConnection,
+  CountedCommand,
+  RespStaleReads,
+  RespClient,
+  SentCommand,
+} from "../command.ts";
+import { replicaCannotAnswerError } from "../relay.ts";
+import { ReplyError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { ListeningServer } from "../resp-server.ts";
+import type { RespServerOptions } from "../resp-server.ts";
+import { runCommand } from "../run-command.ts";
+import { isWrite, keyArguments, routeOfCommand } from "./command-routes.ts";
+import { firstError } from "./read-reply.ts";
+import { clientContextOf, applyClientContext, errorReply, captureReply } from "./run-locally.ts";
+import type { ClientContext } from "./run-locally.ts";
+
+/** A stub connection. The read commands that run on a replica never use it. */
+const noConnection: ClientConnection = {
+  waitingBytes: { input: 0, output: 0 },
+  isBlocked: () => false,
+  push: () => {},
+  whenSent: () => {},
+  closeAfterReplies: () => {},
+  destroy: () => {},
+};
+
+interface Calls {
+  read(version: number, context: ClientContext, name: Buffer, args: readonly Buffer[]): Buffer;
+}
+
+export class RespReplicaReads implements RespStaleReads {
+  readonly #copies: NodeReplicas;
+  readonly #refresh: () => void;
+  readonly #service: LinkService<Calls>;
+
+  /**
+   * Must be called before the replicas start. `refresh` updates this process's view of the keys.
+   */
+  constructor(copies: NodeReplicas, options: RespServerOptions, refresh: () => void) {
+    const { engine, table, clock } = options;
+    this.#copies = copies;
+    this.#refresh = refresh;
+    const server = new ListeningServer({ ...options, limits: undefined, routing: undefined });
+    const about = { id: 0, remoteAddress: "", localAddress: "", connectedAt: clock.now() };
+    const parts = {
+      session: engine.openSession(),
+      connection: noConnection,
+      encoder: server.encoder,
+    };
+    const reader = new ConnectedClient(server, { ...about, ...parts });
+    const answer = (name: Buffer, args: readonly Buffer[]): Buffer => {
+      try {
+        const { handler } = must(table.find(name));
+        return captureReply(reader, (reply) => handler(reader, args, reply)) as Buffer;
+      } catch (error) {
+        return errorReply(error);
+      }
+    };
+    this.#service = copies.links.offer<Calls>("copied commands", {
+      read: (...[, version, context, name, args]) => {
+        refresh();
+        applyClientContext(reader, context);
+        return copies.keys.readLocal(reader.session, version, () => answer(name, args));
+      },
+    });
+  }
+
+  accepts(client: RespClient, command: Omit<SentCommand, "name">): boolean {
+    const { spec, args } = command;
+    if (spec.group !== "document") return this.#shardOf(client, command) !== undefined;
+    if (spec.keys === undefined) return true;
+    this.#refresh();
+    const bucket = spec.name === "BUCKET.AGGREGATE" ? undefined : String(args[0]);
+    return this.#copies.documents.has(client.session.context, bucket);
+  }
+
+  run(client: RespClient, command: CountedCommand, reply: ReplyWriter): void | Promise<void> {
+    const { router, session } = client;
+    // A write ends stale reads, just as it moves a follower's connection to the leader.
+    if (isWrite(command) || client.queue?.mayWrite === true) client.readsOld = false;
+    const shard = this.#shardOf(client, command);
+    const isBusy = session.transaction !== undefined || (router?.watchedCount ?? 0) > 0;
+    if (shard === undefined || isBusy || client.tracking !== undefined) {
+      return router === undefined ? runCommand(client, command, reply) : router.run(command, reply);
+    }
+    const { version } = this.#copies.keys.map;
+    const { name, args } = command;
+    return this.#service.call(shard, "read", version, clientContextOf(client), name, args).then(
+      (bytes) => runCommand(client, { ...command, run: () => passOn(bytes, reply) }, reply),
+      () =>
+        router === undefined
+          ? Promise.reject(replicaCannotAnswerError)
+          : router.run(command, reply),
+    );
+  }
+
+  /**
+   * Returns the shard whose replica can answer the command, or undefined if no single replica can.
+   */
+  #shardOf({ session }: RespClient, command: Omit<SentCommand, "name">): number | undefined {
+    const { flags, group } = command.spec;
+    const { keys, links } = this.#copies;
+    const isRead = flags.includes("readonly") && !flags.includes("blocking");
+    // Scripts and the patterns of SORT_RO may use any key.
+    if (group === "scripting" || command.spec.name === "sort_ro") return undefined;
+    if (!isRead || (group !== "zmap" && routeOfCommand(command) !== "keys")) return undefined;
+    this.#refresh();
+    const { map } = keys;
+    if (map.isMoving || map.shards.length === 1) return undefined;
+    const ofKeys = () => keyArguments(command).map((key) => map.ownerOf(keySlot(key)));
+    const [shard, other] = new Set(
+      group === "zmap" ? this.#ownerOfMap(session.namespaceName) : ofKeys(),
+    );
+    return shard !== undefined && other === undefined && links.linkToken(shard) ? shard : undefined;
+  }
+
+  #ownerOfMap(namespace: string): number[] {
+    try {
+      return [this.#copies.keys.ownerOfMap(namespace)];
+    } catch {
+      // Let the leaders report the error for the missing namespace.
+      return [];
+    }
+  }
+}
+
+function passOn(bytes: Buffer, reply: ReplyWriter): void {
+  if (firstError([bytes]) === undefined) reply.raw(bytes);
+  else throw new ReplyError(bytes.toString("utf8", 1, bytes.length - 2));
+}

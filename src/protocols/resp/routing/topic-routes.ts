@@ -1,0 +1,141 @@
+/** Routes the frequently used event commands directly to the shard of their topic. */
+import { must } from "../../../base/assert.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
+import { unverifiedDeliveryOrigin } from "../../../models/events/groups/delivery-id.ts";
+import { topicRef } from "../../../models/events/messages/topic-ref.ts";
+import type { Shards } from "../../../sharding/shards.ts";
+import { isRemoteTopic } from "../../../sharding/topics/topic-locations.ts";
+import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
+import type { RespClient, SentCommand } from "../command.ts";
+import { isKeyword } from "../commands/arguments.ts";
+
+/** The fields of the routing context (routing-context.ts) that this file uses. */
+interface TopicRoutingContext {
+  readonly client: RespClient;
+  readonly shards: Shards;
+  readonly coordinator: Coordinator;
+  readonly changesTree: boolean;
+}
+
+const topicCommands = new Set(["EVENT.PUBLISH", "EVENT.CANCEL", "EVENT.RESCHEDULE"]);
+const deliveryCommands = new Set(["EVENT.ACK", "EVENT.NACK", "EVENT.POSTPONE"]);
+
+/**
+ * Returns the shard of the command's topic, or undefined if the meta shard must route the command.
+ */
+export function shardOfTopic(
+  parts: TopicRoutingContext,
+  { spec, args }: SentCommand,
+): number | undefined {
+  const { shards, coordinator, client } = parts;
+  if (coordinator.isOpen) return undefined;
+  const ofTopic = (): number => {
+    const namespaceId = coordinator.namespaceIdOf(client.session.namespaceName);
+    return namespaceId === undefined
+      ? META_SHARD
+      : shards.topics.ownerOf(namespaceId, String(args[0]));
+  };
+  switch (spec.name) {
+    case "EVENT.PUBLISH":
+    case "EVENT.CANCEL":
+    case "EVENT.RESCHEDULE":
+      return mayBeAudited({ spec, args }) ? undefined : ofTopic();
+    case "EVENT.ACK":
+    case "EVENT.NACK":
+    case "EVENT.POSTPONE":
+    case "EVENT.EXTEND":
+    case "EVENT.PROGRESS":
+      return shards.topics.ownerOfDelivery(String(args[0]));
+    default:
+      return undefined;
+  }
+}
+
+/**
+ * Whether this consumer command runs in the client's process, which follows the topic if it moves.
+ */
+export function isLocalConsumerCommand(
+  { shards }: TopicRoutingContext,
+  { spec: { name } }: SentCommand,
+): boolean {
+  if (name === "EVENT.TAKE") return !shards.topics.places.runsEarlierRelease(META_SHARD);
+  return name === "EVENT.SUBSCRIBE" || name === "EVENT.UNSUBSCRIBE";
+}
+
+/** Whether the command may change several events, which the meta shard records in the audit log. */
+function mayBeAudited({ spec: { name }, args }: Omit<SentCommand, "name">): boolean {
+  return args.length > (name === "EVENT.CANCEL" ? 2 : name === "EVENT.RESCHEDULE" ? 4 : Infinity);
+}
+
+/** Whether the command changes events and can be part of a transaction. */
+export function changesEvents({ spec: { name } }: SentCommand): boolean {
+  return topicCommands.has(name) || deliveryCommands.has(name);
+}
+
+/** Returns the shard on which an event change could run as part of a single operation. */
+export function shardOfEventChange(
+  topics: Shards["topics"],
+  { spec, args }: SentCommand,
+  namespaceId: number | undefined,
+): number {
+  if (topics.places.isUpgrading) return META_SHARD;
+  if (deliveryCommands.has(spec.name)) return topics.ownerOfDelivery(String(args[0]));
+  return namespaceId === undefined ? META_SHARD : topics.ownerOf(namespaceId, String(args[0]));
+}
+
+/** Whether an event change can run in a single operation on this shard now. */
+export function canChangeEventsLocally(
+  { router, session }: RespClient,
+  command: SentCommand,
+): boolean {
+  const { spec, args } = command;
+  const { topics, links } = must(router?.shards);
+  if (deliveryCommands.has(spec.name)) {
+    const ids =
+      spec.name === "EVENT.ACK" && !isKeyword(args[1], "RESULT") ? args : args.slice(0, 1);
+    return !ids.some((id) => topics.isDeliveryRemote(String(id)));
+  }
+  if (links.own !== META_SHARD && mayBeAudited(command)) return false;
+  const id = tryOrUndefined(() => session.namespace.id);
+  return id === undefined || !topics.isAway(topicRef(id, String(args[0])));
+}
+
+/** Whether a command of the open transaction runs as a DeferredCommand. */
+export function isDeferredToCommit(parts: TopicRoutingContext, command: SentCommand): boolean {
+  const {
+    shards: { topics },
+    coordinator,
+    client,
+  } = parts;
+  if (!changesEvents(command) || topics.places.runsEarlierRelease(META_SHARD)) return false;
+  if (!parts.changesTree) return true;
+  // Changes to a topic on the meta shard must stay in order with changes to its namespace.
+  const id = coordinator.namespaceIdOf(client.session.namespaceName);
+  const name = String(command.args[0]);
+  const topic = id === undefined ? undefined : topics.places.find(id, name);
+  if (topicCommands.has(command.spec.name)) return topic !== undefined && isRemoteTopic(topic);
+  return true;
+}
+
+/**
+ * Moves the commands' topics to the meta shard during a rolling upgrade, because the previous
+ * release sends transactional changes there. Returns a promise if a move is needed.
+ */
+export function moveTopicsToMetaShard(
+  { router, session }: RespClient,
+  commands: readonly SentCommand[],
+): Promise<unknown> | undefined {
+  if (!commands.some(changesEvents)) return undefined;
+  const { places, placer } = must(router?.shards).topics;
+  if (placer === undefined || !places.isUpgrading) return undefined;
+  const id = tryOrUndefined(() => session.namespace.id);
+  const topics = commands.filter(changesEvents).flatMap(({ spec, args }) => {
+    if (topicCommands.has(spec.name))
+      return id === undefined ? [] : places.find(id, String(args[0]));
+    return args.map((each) => places.byId(unverifiedDeliveryOrigin(String(each))?.topicId ?? 0));
+  });
+  const away = topics.flatMap((topic) => (topic && isRemoteTopic(topic) ? topic : []));
+  // If a topic cannot be moved, the whole transaction fails later.
+  return away[0] && Promise.allSettled(away.flatMap((topic) => placer.gather(topic) ?? []));
+}

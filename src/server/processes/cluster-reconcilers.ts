@@ -1,0 +1,44 @@
+/**
+ * Starts the reconcilers for streams, leaders and replicas on the meta shard's leader. They stop
+ * when the links to the shards close.
+ */
+import { must } from "../../base/assert.ts";
+import { reconcileStreams } from "../../cluster/stream-reconciler.ts";
+import type { OpenNode } from "../../engine/open/open-node.ts";
+import { LeaderReconciler } from "../../sharding/leader-reconciler.ts";
+import { ReplicaReconciler } from "../../sharding/replica-reconciler.ts";
+import type { ShardControlParts } from "../../sharding/shard-control.ts";
+import type { Shards } from "../../sharding/shards.ts";
+import type { ListenContext } from "../server.ts";
+
+export function startClusterReconcilers(
+  shards: Shards,
+  node: OpenNode,
+  { clock, log, config }: Pick<ListenContext, "clock" | "log" | "config">,
+): Pick<ShardControlParts, "leaders" | "replicas"> {
+  const process = must(node.process);
+  const { replaceAfterMs } = must(config.cluster);
+  void reconcileStreams({
+    clock,
+    replaceAfterMs,
+    admin: node.streamAdmin,
+    report: () => node.report(),
+    replicas: () => shards.balancer.plan.replicas,
+    isClosed: () => shards.links.isClosed,
+    warn: (message) => log.warn({}, message),
+  });
+  const logs = {
+    info: (message: string): void => log.info({}, message),
+    warn: (message: string): void => log.warn({}, message),
+  };
+  const leaders = new LeaderReconciler(shards, process, clock);
+  const replicas = new ReplicaReconciler({
+    shards,
+    process,
+    leaders,
+    clock,
+    replaceAfterMs,
+    ...logs,
+  });
+  return { leaders, replicas };
+}

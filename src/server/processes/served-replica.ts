@@ -1,0 +1,60 @@
+/**
+ * Lets the other processes of a cluster node read this process's replica, as leader or follower.
+ */
+import { NodeReplicas } from "../../sharding/copies/node-replicas.ts";
+import type { Engine } from "../../engine/engine.ts";
+import { RealNetwork } from "../../ports/real-network.ts";
+import { Clients } from "../../protocols/clients.ts";
+import type { RespStaleReads } from "../../protocols/resp/command.ts";
+import { commandTable } from "../../protocols/resp/commands.ts";
+import { RespReplicaReads } from "../../protocols/resp/routing/stale-reads.ts";
+import type { ServerConfig } from "../config/server-config.ts";
+import { respServerOptions } from "../listeners.ts";
+import type { ServerParts } from "../server.ts";
+import type { ShardProcessInfo } from "./messages.ts";
+
+export interface ServedReplica {
+  readonly oldReads: RespStaleReads;
+  /** Prepares the node's replicas for a stale read. See NodeReplicas.refreshAll(). */
+  show(): Promise<boolean>;
+  /** Stops serving the replica. Call this before closing its database. */
+  close(): void;
+}
+
+export type ServeReplica = (engine: Engine, clients?: Clients) => ServedReplica;
+
+export function replicaServer(
+  { shard: own, linksDir }: ShardProcessInfo,
+  config: ServerConfig,
+  { clock, log }: ServerParts,
+): ServeReplica {
+  const onFault = (err: unknown): void => log.error({ err }, "A link failed");
+  const addressOf = (shard: number): string => `${linksDir}/copy-${shard}`;
+  let last: NodeReplicas | undefined;
+  let started = Promise.resolve();
+  return (engine, clients = new Clients(clock, engine.users)) => {
+    const copies = new NodeReplicas(engine, {
+      own,
+      network: new RealNetwork(),
+      addressOf,
+      onFault,
+    });
+    const resp = respServerOptions({
+      engine,
+      clock,
+      log,
+      clients,
+      config,
+      configNow: () => config,
+    });
+    const refresh = (): void => engine.refresh("keys");
+    const oldReads = new RespReplicaReads(copies, { ...resp, table: commandTable }, refresh);
+    // Closing a listener removes the socket file, so that must finish before the next listener
+    // starts.
+    last?.close();
+    last = copies;
+    started = started.then(() => copies.start()).catch(onFault);
+    const show = () => copies.refreshAll(config.cluster?.deadlines.timeoutMs);
+    return { oldReads, show, close: () => copies.close() };
+  };
+}

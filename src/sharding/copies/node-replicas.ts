@@ -1,0 +1,131 @@
+/**
+ * Serves stale reads in a cluster of several shards. Each replica on a node runs in its own
+ * process, as a leader or a follower. These processes have direct links to each other, which need
+ * no NATS and carry only reads.
+ *
+ * The replicas lag by different amounts. That is harmless unless data has moved between their
+ * shards, so each replica first confirms that it has the data that the reader expects. If it does
+ * not, or if the node has no replica of a shard, the read goes to the leaders.
+ */
+import { defaultClusterTimeouts } from "../../cluster/deadlines.ts";
+import { Links } from "../../cluster/links.ts";
+import type { LinksParts, LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
+import { followerError } from "../../shard/follower-shard.ts";
+import type { Engine } from "../../engine/engine.ts";
+import { ReplicaDocuments, isDocumentRead } from "../documents/replica-documents.ts";
+import { ReplicaTopics, isTopicRead } from "../topics/replica-topics.ts";
+import type { TopicPartitions } from "../topics/replica-topics.ts";
+import { servePoints } from "../points/serve-points.ts";
+import { AllKeys } from "../keys/all-keys.ts";
+import { routedKeys } from "../keys/routed-keys.ts";
+import type { WithCoordinator } from "../keys/routed-keys.ts";
+import { routedZMap } from "../keys/routed-zmap.ts";
+import { hasReachedMapVersion } from "../../engine/layout/rows.ts";
+import type { OtherShards } from "../../engine/parts/other-shards.ts";
+import { ReplicaKeys } from "./replica-keys.ts";
+
+const readOnlyCalls = /^(?:cop(?:y|ied)|points\.(?:open|ask|release|windows|bytes)$)/;
+
+export type NodeReplicasOptions = Pick<LinksParts, "own" | "network" | "addressOf" | "onFault">;
+
+interface Calls {
+  /**
+   * Refreshes the replica, and returns whether it has the data for this slot map version and these
+   * topics.
+   */
+  show(version: number, topics: readonly TopicPartitions[]): boolean;
+}
+
+export class NodeReplicas {
+  readonly links: Links;
+  readonly keys: ReplicaKeys;
+  readonly documents: ReplicaDocuments;
+  readonly #engine: Engine;
+  readonly #topics: ReplicaTopics;
+  readonly #service: LinkService<Calls>;
+
+  /** The links are not opened until start(), so callers can still register services on them. */
+  constructor(engine: Engine, options: NodeReplicasOptions) {
+    const { series, topics, ...own } = engine.shardParts;
+    const refusal: LinksParts["refusal"] = (name, args) => {
+      const isRead = isTopicRead(name, args) || isDocumentRead(name, args);
+      return isRead || readOnlyCalls.test(name) ? undefined : followerError();
+    };
+    // These links never cause writes, so they need not exchange the shards' times.
+    const time = { now: 0, notBefore: () => {} };
+    // A follower's main clock never fires timers, so the links use the query clock.
+    const clock = own.queryClock;
+    const links = new Links({ ...options, clock, time, refusal, mayBeAbsent: true });
+    this.#engine = engine;
+    this.links = links;
+    this.keys = new ReplicaKeys({ ...own, links });
+    this.documents = new ReplicaDocuments(engine, links);
+    this.#topics = new ReplicaTopics({ ...own, ...topics, links, isCopy: true });
+    const points = servePoints({ ...own, ...series, links, isCopy: true });
+    this.#service = links.offer<Calls>("copy", {
+      show: (_from, version, shares) => {
+        engine.refresh();
+        const hasData =
+          hasReachedMapVersion(series.shard.durable, version) && this.#topics.has(shares);
+        return hasData && this.keys.map.version === version;
+      },
+    });
+    if (links.own !== META_SHARD || !engine.follows) return;
+    series.models.spread.readThrough({ links, service: points });
+    engine.shards = this.#asShards();
+  }
+
+  async start(): Promise<void> {
+    const { links } = this;
+    await links.listen();
+    for (let shard = META_SHARD; shard < links.own; shard++) links.dial(shard);
+  }
+
+  /**
+   * Refreshes all replicas on this node. The meta shard calls this before a stale read. Returns
+   * false if the read must go to the leaders, because a replica lacks data or has not replied
+   * within twice the timeout.
+   */
+  async refreshAll(timeoutMs = defaultClusterTimeouts.timeoutMs): Promise<boolean> {
+    this.#engine.refresh();
+    const { version, shards } = this.keys.map;
+    const shares = this.#topics.shares;
+    const shown = shards.map((shard) => {
+      return this.#service.call(shard, "show", version, shares.get(shard) ?? []);
+    });
+    const all = awaitWithTimeout(
+      this.#engine.shardParts.queryClock,
+      2 * timeoutMs,
+      Promise.all(shown),
+    );
+    return (await all.catch(() => undefined))?.every(Boolean) === true;
+  }
+
+  close(): void {
+    this.links.close();
+  }
+
+  #asShards(): OtherShards {
+    const run: WithCoordinator = async (work) => work(this.keys);
+    const keysOf = (namespace: string) => routedKeys(run, namespace);
+    const apart = () => Promise.reject(followerError());
+    const zmapOf = (namespace: string) => routedZMap({ run, apart, namespace });
+    const { events, counts } = this.#topics.readAll();
+    const nothing = (): undefined => undefined;
+    const unused = { useOwn: nothing, close: nothing };
+    return {
+      keysOf,
+      zmapOf,
+      allKeys: new AllKeys(run),
+      spread: (session) => ({ ...unused, transactions: session, keysOf, zmapOf }),
+      topics: {
+        events,
+        counts: () => this.refreshAll().then(counts),
+        isAway: () => false,
+      },
+      close: () => this.close(),
+    };
+  }
+}

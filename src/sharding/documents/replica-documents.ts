@@ -1,0 +1,72 @@
+/**
+ * Serves stale reads of documents from one node's replicas of the shards (see copies/). Calls are
+ * routed in the same way as between the leaders. A replica whose version of a bucket differs from
+ * that of the meta shard's replica refuses the call, which is retried until both agree.
+ */
+import type { Links } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import type { Engine } from "../../engine/engine.ts";
+import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
+import { placementOf } from "../../models/documents/placement.ts";
+import { followerError } from "../../shard/follower-shard.ts";
+import { HeldRows } from "../transactions/held-rows.ts";
+import { BucketRoutes } from "./bucket-routes.ts";
+import { BucketTraffic } from "./bucket-traffic.ts";
+import { isWriteCall } from "./documents-host.ts";
+import type { BucketPartCall } from "./part-call.ts";
+import type { BucketPartsHost } from "./part-server.ts";
+import { routedDocumentCalls } from "./routed-calls.ts";
+import { WriteBatches } from "./write-batches.ts";
+
+/** Returns whether a call only reads documents, and so is allowed on the links between replicas. */
+export function isDocumentRead(name: string, args: readonly unknown[]): boolean {
+  if (name !== "documents.run") return name.startsWith("documents.");
+  const call = args[1] as BucketPartCall;
+  return !isWriteCall(call.name) && call.mode === undefined;
+}
+
+export class ReplicaDocuments {
+  readonly #host: BucketPartsHost;
+
+  constructor(engine: Engine, links: Links) {
+    const { documents, shardParts } = engine;
+    const clock = shardParts.queryClock;
+    const catalog = {
+      hasRemoteBuckets: true,
+      // Both the sender and the receiver of every call check this, so it is where the replica is
+      // refreshed.
+      get isCurrent(): boolean {
+        engine.refresh("keys");
+        return true;
+      },
+    };
+    const idle = { clock, held: new HeldRows(clock), traffic: new BucketTraffic() };
+    const own = { ...shardParts, ...documents.shardParts, ...idle, documents, links, catalog };
+    // The fields that the cast leaves out are needed only by transactions, which stale reads do not
+    // use.
+    const host = own as unknown as BucketPartsHost;
+    this.#host = { ...host, batches: new WriteBatches(host) };
+    const routes = new BucketRoutes(this.#host);
+    if (links.own === META_SHARD && engine.follows)
+      documents.readThrough(routedDocumentCalls(routes, refuse));
+  }
+
+  /**
+   * Returns whether this node has replicas of all shards of the bucket, or of all buckets if `name`
+   * is not an ordinary bucket. Runs on the meta shard.
+   */
+  has(context: CallContext, name: string | undefined): boolean {
+    const { documents, parts, shard, links } = this.#host;
+    const found = name === undefined ? undefined : documents.findBucket(context, name);
+    const isOne = found !== undefined && viewDefinitionOf(found.options) === undefined;
+    const all = () => Array.from(parts.buckets.catalog.list(shard.tip), placementOf);
+    return (isOne ? [found.layout] : all()).every(({ shards }) => {
+      return shards.every((each) => links.linkToken(each) !== undefined);
+    });
+  }
+}
+
+function refuse(): never {
+  throw followerError();
+}

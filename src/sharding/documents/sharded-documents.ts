@@ -1,0 +1,236 @@
+/**
+ * Gives one process access to the documents of all shards, by connecting the components in this
+ * folder. See docs/design/buckets.md.
+ */
+import { must } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import type {
+  AtomicWork,
+  BatchWork,
+  DocumentCalls,
+  DocumentRouter,
+} from "../../engine/documents/document-calls.ts";
+import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import { expectSync } from "../../engine/documents/maybe-promise.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
+import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { containsScope, encodeWatchedScope } from "../../models/documents/change-scope.ts";
+import type { WatchedScope } from "../../models/documents/change-scope.ts";
+import { isMovable } from "../../models/documents/placement-rules.ts";
+import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
+import type { BucketShardLayout } from "../../models/documents/placement.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
+import type { Operation } from "../../shard/operation.ts";
+import { BucketCopier } from "./bucket-copier.ts";
+import { BucketLoads } from "./bucket-loads.ts";
+import { BucketPlacer } from "./bucket-placer.ts";
+import type { BucketPlacerParts } from "./bucket-placer.ts";
+import { BucketRoutes } from "./bucket-routes.ts";
+import { BucketTraffic } from "./bucket-traffic.ts";
+import { CatalogCopy } from "./catalog-copy.ts";
+import { ChangeOutbox } from "./change-outbox.ts";
+import { sumOf } from "./divided-reads.ts";
+import { coordinatedTransaction, transactWithRetries } from "./document-transactions.ts";
+import type { DocumentsHost } from "./documents-host.ts";
+import { FirstWatch } from "./first-watch.ts";
+import { IdLookups } from "./id-lookups.ts";
+import { RemoteIndexBuilds } from "./remote-index-builds.ts";
+import { currentBucket } from "./part-server.ts";
+import type { BucketPartsHost } from "./part-server.ts";
+import { PartSnapshots } from "./part-snapshots.ts";
+import { routedDocumentCalls } from "./routed-calls.ts";
+import { UniqueIds } from "./unique-ids.ts";
+import { WriteBatches } from "./write-batches.ts";
+
+/** A process that does not reply within this time is left out of the metrics. */
+const REPLY_MS_MAX = 1_000;
+
+/**
+ * A request to divide a bucket over all shards by `key`, or to move the whole bucket to `shard`.
+ */
+export type BucketMoveRequest = {
+  readonly kind: "move bucket";
+  readonly namespace: string;
+  readonly bucket: string;
+} & ({ readonly shard: number } | { readonly key: BsonDocument });
+
+interface Calls {
+  cursors(): number;
+}
+
+export class ShardedDocuments implements DocumentRouter {
+  readonly calls: DocumentCalls;
+  /** Only the meta shard has a placer. */
+  readonly placer: BucketPlacer | undefined;
+  readonly #host: BucketPartsHost & BucketPlacerParts;
+  readonly #routes: BucketRoutes;
+  readonly #outbox: ChangeOutbox;
+  readonly #lookups: IdLookups;
+  readonly #firstWatch: FirstWatch;
+  readonly #builds: RemoteIndexBuilds;
+  readonly #loads: BucketLoads;
+  readonly #service: LinkService<Calls>;
+
+  constructor(given: Omit<DocumentsHost, "parts" | "calls"> & BucketPlacerParts) {
+    const own = { ...given, ...given.documents.shardParts, traffic: new BucketTraffic() };
+    const host = { ...own, catalog: new CatalogCopy(own), batches: new WriteBatches(own) };
+    const { links, parts, documents } = (this.#host = host);
+    parts.buckets.shard = links.own;
+    this.#outbox = new ChangeOutbox(host);
+    const partSnapshots = new PartSnapshots(host);
+    this.#lookups = new IdLookups({ ...host, partSnapshots }, this.#outbox);
+    const uniqueIds = new UniqueIds(host, this.#lookups);
+    this.#routes = new BucketRoutes({ ...host, partSnapshots, uniqueIds });
+    this.#firstWatch = new FirstWatch(host, this.#outbox);
+    this.#builds = new RemoteIndexBuilds(host);
+    this.#loads = new BucketLoads(host, () => must(this.placer));
+    this.calls = routedDocumentCalls(this.#routes, (context, name) => {
+      if (this.#placesNew(context, name)) documents.createBucket(context, name);
+    });
+    this.#service = links.offer<Calls>("bucket work", {
+      cursors: () => documents.counts().documentCursors,
+    });
+    const copies = new BucketCopier(host, this.#outbox).service;
+    documents.routeThrough(this);
+    if (links.own !== META_SHARD) return;
+    this.placer = new BucketPlacer({ ...host, copies });
+    parts.changes.isSharded = (scope) => this.#hasPlacedBucket(scope);
+    host.loadBalancer.register(this.#loads);
+  }
+
+  /** Whether commands on documents may need other shards than the meta shard. */
+  get hasRemoteBuckets(): boolean {
+    return this.#host.catalog.hasRemoteBuckets;
+  }
+
+  /** Returns the number of buckets that have a part on the shard. Runs on the meta shard. */
+  countOn(shard: number): number {
+    const { buckets } = must(this.placer);
+    return buckets.filter((bucket) => placementOf(bucket).shards.includes(shard)).length;
+  }
+
+  /**
+   * Starts a move in the background. A failure is reported in `placer.problem`. Runs on the meta
+   * shard.
+   */
+  move(wanted: BucketMoveRequest): void {
+    const { namespaces, shard } = this.#host;
+    const placer = must(this.placer);
+    const { id: namespaceId } = namespaces.find(shard.tip, wanted.namespace);
+    const name = { namespaceId, name: wanted.bucket };
+    const moved =
+      "key" in wanted ? placer.divide(name, wanted.key) : placer.place(name, wanted.shard);
+    moved.catch(() => {});
+  }
+
+  writesDone(): Promise<void> {
+    return this.#host.traffic.writesDone();
+  }
+
+  /**
+   * Returns a function that sends an operation's definitions or change events to other shards. See
+   * CrossShardHooks.copying().
+   */
+  copying(operation: Operation): (() => Promise<void>) | undefined {
+    return (this.placer === undefined ? this.#outbox : this.#host.catalog).copying(operation);
+  }
+
+  atomically<T>(context: CallContext, name: string, work: AtomicWork<T>): MaybePromise<T> {
+    return this.#routes.retrying(context, name, () => {
+      const { bucket = {} } = this.#routes.find(context, name) ?? {};
+      const { links, held } = this.#host;
+      const isFree =
+        links.own === META_SHARD || (context.transaction === undefined && held.isEmpty);
+      const isHere = isFree && isOnlyOnShard(bucket, links.own);
+      if (isHere) return context.atomically(() => expectSync(work(context)));
+      if (context.transaction === undefined) return transactWithRetries(this.#host, context, work);
+      return this.#routes.abortIfPartial(context, () => work(context));
+    });
+  }
+
+  beginWatch(scope: WatchedScope): Promise<number> | undefined {
+    return this.#firstWatch.begin(scope);
+  }
+
+  whenDefined(): Promise<void> | undefined {
+    const { catalog } = this.#host;
+    return catalog.isCurrent ? undefined : catalog.whenCurrent();
+  }
+
+  batching<T>(context: CallContext, work: BatchWork<T>): MaybePromise<T> {
+    return this.#host.batches.run(context, work);
+  }
+
+  transactionsOf(session: Session): TransactionControl {
+    return this.hasRemoteBuckets ? coordinatedTransaction(this.#host, session) : session;
+  }
+
+  creating<T>(context: CallContext, name: string, create: () => T): T {
+    if (!this.#placesNew(context, name)) return create();
+    const placement = this.newLayout();
+    const result = create();
+    const bucket = currentBucket(this.#host, context, name);
+    if (placement !== undefined && bucket !== undefined && isMovable(bucket)) {
+      context.write((tx) => this.#host.parts.buckets.catalog.save(tx, { ...bucket, placement }));
+    }
+    return result;
+  }
+
+  /**
+   * Chooses the shard for a new bucket. Returns undefined for the meta shard, which needs no
+   * placement.
+   */
+  newLayout(): BucketShardLayout | undefined {
+    const shard = this.#host.loadBalancer.leastLoadedShard();
+    this.#loads.created(shard);
+    return shard === META_SHARD ? undefined : { shards: [shard] };
+  }
+
+  divide(bucket: Bucket, key: BsonDocument): Promise<void> {
+    return must(this.placer).divide(bucket, key);
+  }
+
+  build(bucket: Bucket, indexId: number): Promise<void> {
+    return this.#builds.build(bucket, indexId);
+  }
+
+  progressOf(indexId: number): number {
+    return this.#builds.progress.get(indexId) ?? 0;
+  }
+
+  noteDeleted(rows: readonly Key[]): void {
+    this.#lookups.noteDeleted(rows);
+  }
+
+  async countRemoteCursors(): Promise<number> {
+    const { links, catalog, clock } = this.#host;
+    const asked = (catalog.wasSent ? links.others : []).map((other) => {
+      return awaitWithTimeout(
+        clock,
+        REPLY_MS_MAX,
+        this.#service.call(other, "cursors").catch(() => 0),
+      );
+    });
+    return sumOf(await Promise.all(asked), (count) => count ?? 0);
+  }
+
+  /**
+   * Returns whether the bucket is new and should be placed by load. A bucket that a transaction
+   * creates stays on the meta shard, because no other shard knows it before the commit.
+   */
+  #placesNew(context: CallContext, name: string): boolean {
+    if (!this.placer || !context.isAutocommit) return false;
+    return currentBucket(this.#host, context, name) === undefined && !this.#host.loadBalancer.isOff;
+  }
+
+  #hasPlacedBucket(scope: WatchedScope): boolean {
+    return must(this.placer).buckets.some(({ placement, namespaceId, name }) => {
+      const namespace = placement && this.#host.namespaces.pathOf(namespaceId);
+      return namespace !== undefined && containsScope(scope, encodeWatchedScope(namespace, name));
+    });
+  }
+}

@@ -1,0 +1,324 @@
+/**
+ * Runs synchronous operations on keys of any shards, within a coordinator's transaction.
+ *
+ * An operation runs in this process, on fetched rows. If it reads a row that has not been fetched,
+ * its outcome is only a *guess*. The caller may run further operations on guesses to discover more
+ * missing rows, then calls fetch() and runs them again. The writes of operations that had all their
+ * rows are collected, and flush() sends them to the owning shards.
+ */
+import { must } from "../../base/assert.ts";
+import { keySlot } from "../../base/crc16.ts";
+import { shardTimeMs } from "../../base/ids.ts";
+import type { WallTimeMs } from "../../base/ids.ts";
+import { keyAfterPrefix, keyToBytes, keyU32 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { pushToMapList } from "../../base/maps.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import { collectionCount, writeCollectionBody } from "../../models/keys/header.ts";
+import {
+  countPrefix,
+  expiryPrefix,
+  headerRowPrefix,
+  isLongName,
+  readExpiryKey,
+  shortenLongName,
+} from "../../models/keys/rows.ts";
+import { SeededRandom } from "../../ports/seeded-random.ts";
+import type { Operation } from "../../shard/operation.ts";
+import { WriteOverlay } from "../../shard/write-overlay.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import {
+  reasonLocksNeeded,
+  unknownToAborted,
+  reasonSlotsMoved,
+  abortedError,
+} from "../links/local-shard.ts";
+import type { Coordinator } from "../transactions/coordinator.ts";
+import { elementsPrefixOfHeader, parseHeaderRowKey } from "../transactions/key-rows.ts";
+import type { RowRequest, RowWrite } from "../transactions/key-rows.ts";
+import { TrialRunner } from "../transactions/prepared-writes.ts";
+import { bodyPrefix, FetchedRows } from "./fetched-rows.ts";
+import { DiscoveredLocks } from "./discovered-locks.ts";
+import type { LockPlan } from "./several-keys.ts";
+
+const trials = new TrialRunner();
+
+export type AttemptOutcome<T> = { readonly value: T } | { readonly error: unknown };
+
+export function unwrapOutcome<T>(outcome: AttemptOutcome<T>): T {
+  if ("error" in outcome) throw outcome.error;
+  return outcome.value;
+}
+
+export interface CrossShardOptions {
+  /** Returns the keys that are known in advance. It is called again after each restart. */
+  readonly plan: () => LockPlan;
+  /** The locks discovered by an enclosing transaction, if the caller handles its restarts. */
+  readonly found?: DiscoveredLocks | undefined;
+  /** The session that the operations use. Default: the coordinator's. */
+  readonly session?: Session;
+}
+
+/**
+ * Calls `run` in the coordinator's open transaction, or else in a new transaction that restarts
+ * when it needs more locks.
+ */
+export async function runAcrossShards<T>(
+  coordinator: Coordinator,
+  { plan, found = new DiscoveredLocks(), session = coordinator.branch.session }: CrossShardOptions,
+  run: (work: CrossShardWork) => Promise<T>,
+): Promise<T> {
+  const isOwn = !coordinator.isOpen;
+  const once = async (): Promise<T> => {
+    const work = new CrossShardWork(coordinator, session, found);
+    const result = await run(work);
+    await work.flush({ isLast: isOwn });
+    return result;
+  };
+  if (!isOwn) return once();
+  for (;;) {
+    try {
+      return await found.addTo(plan()).atomically(once);
+    } catch (error) {
+      if (!found.restartsAfter(error)) throw error;
+    }
+  }
+}
+
+export class CrossShardWork {
+  readonly found: DiscoveredLocks;
+  readonly rows: FetchedRows;
+  readonly #coordinator: Coordinator;
+  readonly #session: Session;
+  readonly #now: WallTimeMs;
+  readonly #writes = new WriteOverlay();
+  readonly #guesses = new WriteOverlay();
+  readonly #view: ReadView;
+  readonly #hooks: (() => void)[] = [];
+  /**
+   * Maps shortened keys to full keys. A row key has only the start of a long key, which does not
+   * determine its slot.
+   */
+  readonly #longKeys = new Map<Key, Key>();
+  /** The owning shard of each header row, and of each prefix of field or element rows. */
+  readonly #owners = new Map<Key, number>();
+  /**
+   * The seed of the next operation. A rerun must pick the same random members, or it would miss
+   * different rows each time.
+   */
+  #seed: number;
+
+  constructor(coordinator: Coordinator, session: Session, found: DiscoveredLocks) {
+    this.found = found;
+    this.rows = new FetchedRows(coordinator.tip);
+    this.#coordinator = coordinator;
+    this.#session = session;
+    this.#now = session.now;
+    this.#seed = session.random.below(2 ** 31);
+    this.#view = layered(this.#guesses, layered(this.#writes, this.rows));
+  }
+
+  /** Whether an operation has missed rows since the last fetch(). */
+  get isGuessing(): boolean {
+    return this.rows.hasMisses;
+  }
+
+  /** Declares the keys of the next operation, so that they are fetched together. */
+  expect(keys: readonly Key[]): void {
+    if (keys.length === 0) return;
+    const { space } = this.#session.keys();
+    for (const key of keys) {
+      if (isLongName(key)) this.#longKeys.set(shortenLongName(key), key);
+      this.rows.get(space.header(key));
+    }
+  }
+
+  /** Fetches rows and reruns the operation until it misses none, and returns its result. */
+  async complete<T>(keys: readonly Key[], operation: () => T): Promise<T> {
+    this.expect(keys);
+    for (;;) {
+      await this.fetch();
+      const outcome = this.attempt(operation);
+      if (!this.isGuessing) return unwrapOutcome(outcome);
+    }
+  }
+
+  /** Runs an operation once on the fetched rows. If it throws, its writes are discarded. */
+  attempt<T>(operation: () => T): AttemptOutcome<T> {
+    const fixed = { now: this.#now, random: new SeededRandom(this.#seed) };
+    try {
+      let value: T | undefined;
+      const trial = trials.run(shardTimeMs(this.#now), this.#view, (tx) => {
+        value = this.#session.asTrial(tx, fixed, operation);
+        this.#placeBodies(tx);
+      });
+      trial.operation.peek(this.isGuessing ? this.#guesses : this.#writes);
+      if (this.isGuessing) return { value: value as T };
+      this.#seed++;
+      this.rows.count(trial.mutations.reduce((sum, { length }) => sum + length, 0));
+      for (const hook of trial.operation.takeAppliedHooks()) this.#hooks.push(hook);
+      for (const hook of trial.operation.takeDurableHooks()) this.#hooks.push(hook);
+      return { value: value as T };
+    } catch (error) {
+      return { error };
+    }
+  }
+
+  /** Discards the guessed writes, then locks and fetches the missed rows. */
+  async fetch(): Promise<void> {
+    const { names, others } = this.rows.takeMisses();
+    const byShard = new Map<number, RowRequest[]>();
+    this.#guesses.clear();
+    for (const [shard, request] of others) pushToMapList(byShard, shard, request);
+    for (const name of names)
+      for (const shard of this.#locate(name)) pushToMapList(byShard, shard, name);
+    await this.#onShards(byShard, (shard, requests) => this.#fetchFrom(shard, requests));
+  }
+
+  /**
+   * Sends the collected writes to the transaction's branches. `isLast` means that the transaction
+   * does nothing else, so shards that were only read may be released early.
+   */
+  async flush({ isLast = false } = {}): Promise<void> {
+    const coordinator = this.#coordinator;
+    const { found } = this;
+    const byShard = new Map<number, RowWrite[]>();
+    const add = (...write: RowWrite): void => {
+      const shard = this.#ownerOfRow(write[0]);
+      if (shard !== undefined) pushToMapList(byShard, shard, write);
+    };
+    this.#writes.replayInto({ put: add, delete: add, deleteRange: (a, b) => add(a, must(b)) });
+    this.#writes.clear();
+    this.rows.clear();
+    coordinator.afterCommit(this.#hooks.splice(0));
+    const sent = this.#onShards(byShard, (shard, writes) => {
+      return coordinator.operate({ ...this.#use(shard), isWrite: true }, "writeRows", writes);
+    });
+    const usesOtherData = found.usesMeta || found.topics !== undefined || found.maps.size > 0;
+    const knowsWriters = isLast && !usesOtherData && !found.usesAllKeys;
+    const left = knowsWriters && byShard.size === 1 ? [coordinator.releaseReaders(byShard)] : [];
+    await allSettledOrThrow([sent, ...left]);
+  }
+
+  /** The shards that may have a key. */
+  #locate(name: Key): readonly number[] {
+    const { map } = this.#coordinator;
+    const { tail } = parseHeaderRowKey(name);
+    const key = isLongName(tail) ? this.#longKeys.get(tail) : tail;
+    if (key === undefined) return map.shards;
+    const slot = keySlot(keyToBytes(key));
+    const owner = map.ownerOf(slot);
+    const source = map.sourceOf(slot);
+    this.found.keys.set(name, key);
+    this.#owners.set(name, owner);
+    return source === undefined ? [owner] : [owner, source];
+  }
+
+  async #fetchFrom(shard: number, all: readonly RowRequest[]): Promise<void> {
+    await this.#coordinator.join(shard);
+    for (let requests = all; requests.length > 0;) {
+      const use = { ...this.#use(shard), isWrite: false, further: requests.filter(isHeaderRow) };
+      const answers = await this.#coordinator.operate(use, "readRows", requests);
+      for (const [at, answer] of answers.entries()) {
+        const request = requests[at] as RowRequest;
+        if (isHeaderRow(request) && answer[0] !== undefined) this.#foundOn(shard, request);
+        this.rows.add(shard, request, answer);
+      }
+      requests = requests.slice(answers.length);
+    }
+  }
+
+  /**
+   * Records the shard on which a key was found. Aborts the transaction if the key is still on its
+   * former shard, because it cannot move while this transaction holds it.
+   */
+  #foundOn(shard: number, name: Key): void {
+    const owner = this.#owners.get(name) ?? shard;
+    this.#owners.set(name, owner);
+    if (owner === shard) return;
+    if (this.#coordinator.isLocked) throw abortedError(reasonLocksNeeded);
+    // Move the key now for the client's retry. If this fails, the retry reports the error.
+    const keys = [must(this.found.keys.get(name))];
+    this.#coordinator.fetch(owner, parseHeaderRowKey(name).namespaceId, keys).catch(() => {});
+    throw abortedError(reasonSlotsMoved);
+  }
+
+  /**
+   * Assigns the rows of each written collection to the shard of its header. RENAME leaves the rows
+   * under the collection's id, so they are copied to a new id if the new name is on another shard.
+   */
+  #placeBodies(tx: Operation): void {
+    if (this.isGuessing) return;
+    const headers = new Map<Key, Uint8Array>();
+    const put = (row: Key, value: Uint8Array) => void (isHeaderRow(row) && headers.set(row, value));
+    tx.peek({ put, delete: () => {}, deleteRange: () => {} });
+    for (const [name, header] of headers) {
+      if (!this.#owners.has(name)) this.#locate(name);
+      const prefix = elementsPrefixOfHeader(name, header);
+      const owner = must(this.#owners.get(name));
+      if (prefix === undefined) continue;
+      if ((this.#ownerOfRow(prefix) ?? owner) === owner) {
+        this.#owners.set(prefix, owner);
+        continue;
+      }
+      const copy = Buffer.from(header);
+      writeCollectionBody(copy, collectionCount(header), this.#session.keys().watcher.newId());
+      const target = must(elementsPrefixOfHeader(name, copy));
+      const end = keyAfterPrefix(prefix);
+      this.#owners.set(target, owner);
+      const rows = [...tx.range(prefix, end)];
+      for (const [row, value] of rows) tx.put(target + row.slice(prefix.length), value);
+      tx.deleteRange(prefix, end);
+      tx.put(name, copy);
+    }
+  }
+
+  /**
+   * Returns the shard of a row, or undefined for key counts and for rows of a collection that never
+   * got a header.
+   */
+  #ownerOfRow(row: Key): number | undefined {
+    if (row.startsWith(countPrefix)) return undefined;
+    const prefix = bodyPrefix(row);
+    if (prefix !== undefined) return this.rows.shardOf(prefix) ?? this.#owners.get(prefix);
+    if (!row.startsWith(expiryPrefix)) return must(this.#owners.get(row));
+    const { namespaceId, tail } = readExpiryKey(row);
+    return must(this.#owners.get(headerRowPrefix + keyU32(namespaceId) + tail));
+  }
+
+  #use(shard: number) {
+    return { shard, namespace: this.#session.namespaceName, keys: [] };
+  }
+
+  /**
+   * Calls `part` for each shard. A failure aborts the transaction, because the other shards may
+   * have succeeded.
+   */
+  async #onShards<Item>(
+    byShard: ReadonlyMap<number, Item>,
+    part: (shard: number, item: Item) => Promise<void>,
+  ): Promise<void> {
+    const parts = Array.from(byShard, ([shard, item]) => part(shard, item));
+    await allSettledOrThrow(parts).catch((error: unknown) =>
+      this.#coordinator.fail(unknownToAborted(error)),
+    );
+  }
+}
+
+function isHeaderRow(request: RowRequest): request is Key {
+  return typeof request === "string" && request.startsWith(headerRowPrefix);
+}
+
+/**
+ * Returns a live view of `overlay` on top of `below`, which includes later writes to the overlay.
+ */
+function layered(overlay: WriteOverlay, below: ReadView): ReadView {
+  return {
+    get: (row) => {
+      const own = overlay.lookup(row);
+      return own === undefined ? below.get(row) : (own ?? undefined);
+    },
+    range: (start, end, options) => overlay.overRange(below, start, end).range(start, end, options),
+  };
+}

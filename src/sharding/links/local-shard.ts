@@ -1,0 +1,108 @@
+/**
+ * The services of the local shard that the sharding code depends on, with helpers that bypass
+ * quotas and create the errors of aborted transactions.
+ */
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import { notRunError, outcomeOfFailedCall } from "../../base/outcome.ts";
+import type { Links } from "../../cluster/links.ts";
+import type { Log } from "../../log/log.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Shard } from "../../shard/shard.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { SharedKeyState } from "../../engine/keys/shared-key-state.ts";
+import type { NamespacesService } from "../../engine/keys/namespaces-service.ts";
+import type { ZMapWatches } from "../../engine/keys/zmap-watches.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import type { HeldRows } from "../transactions/held-rows.ts";
+import type { KeyLocks } from "../transactions/key-locks.ts";
+import type { SlotRoutes } from "../placement/routes.ts";
+import type { BackgroundTasks } from "./background-tasks.ts";
+
+/** The services that an open engine provides. */
+export interface ShardParts {
+  readonly shard: Shard;
+  readonly log: Pick<Log, "sync">;
+  readonly clock: Clock;
+  readonly keys: SharedKeyState;
+  readonly namespaces: NamespacesService;
+  readonly zmapWatches: ZMapWatches;
+  readonly openSession: () => Session;
+  readonly warn: (message: string) => void;
+}
+
+export interface LocalShard extends ShardParts {
+  readonly links: Links;
+  readonly locks: KeyLocks;
+  readonly held: HeldRows;
+  readonly routes: SlotRoutes;
+  readonly tasks: BackgroundTasks;
+}
+
+/**
+ * Calls `run` with quota checks disabled. It is for writes of data that has already passed a quota
+ * check.
+ */
+export function withoutQuotas<T>(shard: Shard, run: () => T): T {
+  const { guard } = shard;
+  shard.guard = undefined;
+  try {
+    return run();
+  } finally {
+    shard.guard = guard;
+  }
+}
+
+/** Works like Shard.execute(), with quota checks disabled. */
+export async function executeWithoutQuotas<T>(
+  shard: Shard,
+  operation: (tx: Transaction) => T,
+): Promise<T> {
+  await shard.backpressure();
+  const run = async (): Promise<T> => {
+    const result = withoutQuotas(shard, () => shard.run(operation));
+    await shard.tipDurable();
+    return result;
+  };
+  return run().catch((error: unknown) => {
+    return error instanceof RowsLockedError ? error.rerun(run) : Promise.reject(error);
+  });
+}
+
+/**
+ * Returns the CONFLICT error for a transaction that was aborted by an outside event, such as a
+ * restart or a move.
+ */
+export function abortedError(reason: string): CronosError {
+  const text = `Transaction not committed: ${reason}. Run it again`;
+  return new CronosError("CONFLICT", text, { details: { reason: "void", why: reason } });
+}
+
+/**
+ * Converts the abort of an implicit transaction into a "not run" error, because its client expects
+ * no conflicts. Returns other errors unchanged.
+ */
+export function abortToNotRun(error: unknown): unknown {
+  const why = isCronosError(error, "CONFLICT") ? error.details["why"] : undefined;
+  if (typeof why !== "string") return error;
+  return notRunError(`Nothing was done, send it again: ${why}`, { why });
+}
+
+export function isOutcomeUnknown(error: unknown): boolean {
+  return outcomeOfFailedCall(error) === "unknown";
+}
+
+/**
+ * Converts an unknown outcome into an abort. This is valid only before the decision, when a lost
+ * reply means that the transaction will not commit.
+ */
+export function unknownToAborted(error: unknown): unknown {
+  return isOutcomeUnknown(error) ? abortedError(reasonProcessDown) : error;
+}
+
+export const reasonProcessDown = "a process of the database has ended or does not answer";
+export const reasonSlotsMoved = "slots were reassigned to other shards";
+export const reasonNamespacesChanged = "namespaces were changed meanwhile";
+export const reasonLocksNeeded = "it needs keys that it has not locked";
+export const reasonBucketMoved = "one of its buckets has moved";
+export const reasonTopicsChanged = "its topics were changed or moved meanwhile";

@@ -1,0 +1,45 @@
+/**
+ * Makes the other shards read all their rows in order to detect corruption. See read-all-rows.ts.
+ */
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import { readSlice } from "../../engine/admin/read-all-rows.ts";
+import type { LocalShard } from "./local-shard.ts";
+import { storedShardCount } from "../../engine/layout/rows.ts";
+
+interface Calls {
+  slice(from: Key): Key | undefined;
+}
+
+export class ShardVerifier {
+  readonly #own: LocalShard;
+  readonly #service: LinkService<Calls>;
+
+  constructor(own: LocalShard) {
+    this.#own = own;
+    this.#service = own.links.offer<Calls>("rows", {
+      slice: (_from, from) => readSlice(own.shard.current, from),
+    });
+  }
+
+  /**
+   * Verifies all shards other than the meta shard, on which it runs. Returns false if `goesOn`
+   * stopped it early. Rejects with CORRUPTION, or with UNAVAILABLE if a shard is down.
+   */
+  async verifyOthers(goesOn: () => boolean): Promise<boolean> {
+    const { links, shard: meta } = this.#own;
+    for (let shard = META_SHARD + 1; shard < storedShardCount(meta.tip); shard++) {
+      for (let from: Key | undefined = ""; from !== undefined;) {
+        if (!goesOn()) return false;
+        await links.whenUp(shard);
+        from = await this.#service.call(shard, "slice", from).catch((error: unknown) => {
+          if (!isCronosError(error, "CORRUPTION")) throw error;
+          throw new CronosError("CORRUPTION", `Shard ${shard}: ${error.message}`, { cause: error });
+        });
+      }
+    }
+    return true;
+  }
+}

@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { keysFixture } from "../../../test/support/keys-fixture.ts";
+import { keyToBytes } from "../../base/key.ts";
+import { incomingKeyKind } from "../../engine/layout/rows.ts";
+import { findKeysFaults } from "../../models/keys/check-keys.ts";
+import { incomingElementPrefixes } from "./incoming-elements.ts";
+
+test("incomingElementPrefixes() keeps a repair from removing the rows of a key that moves", async () => {
+  const { run, shard } = await keysFixture();
+  run((tx, { space, watcher }) => {
+    const prefix = space.elements + watcher.newId();
+    tx.put(incomingKeyKind + space.header("set"), keyToBytes(prefix));
+    // Earlier releases wrote an empty marker row.
+    tx.put(incomingKeyKind + space.header("hash"), Buffer.alloc(0));
+    for (const each of [prefix, space.hashFields("hash")]) tx.put(`${each}row`, Buffer.alloc(1));
+  });
+  assert.equal([...findKeysFaults(shard.tip)].length, 2);
+  assert.deepEqual([...findKeysFaults(shard.tip, incomingElementPrefixes(shard.tip))], []);
+});

@@ -1,0 +1,96 @@
+/**
+ * Stores the elements of a large key that are sent ahead of the transaction that moves the key.
+ * They are invisible, because the key is locked and has no header. A marker row makes sure that
+ * they are deleted if the header never arrives. Its value is the prefix of the element rows;
+ * earlier releases, which had only hashes, left it empty.
+ */
+import { keyAfterPrefix, keyBytes, keyFromBytes, keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { ElementRow } from "../../models/keys/key-copies.ts";
+import { fieldRowPrefix, headerRowPrefix } from "../../models/keys/rows.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { Branch } from "../transactions/branch.ts";
+import { abortedError, withoutQuotas } from "../links/local-shard.ts";
+import type { LocalShard } from "../links/local-shard.ts";
+import { incomingKeyKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
+
+interface Arriving {
+  readonly name: Key;
+  readonly rows: readonly ElementRow[];
+  readonly prefix?: Key | undefined;
+}
+
+export class IncomingElements {
+  readonly #own: LocalShard;
+  /** The key whose elements each branch is receiving. */
+  readonly #begun = new WeakMap<Branch, Key>();
+
+  /**
+   * Removes incomplete copies. Prepared transactions must already have their locks, because one of
+   * them may contain the header.
+   */
+  constructor(own: LocalShard) {
+    this.#own = own;
+    for (const [name] of rowsWithPrefix(own.shard.tip, incomingKeyKind)) this.#removeIfLeft(name);
+  }
+
+  /**
+   * Stores element rows, and resolves when they are durable. `name` is the key of the header row.
+   */
+  async add(branch: Branch, { name, rows, prefix = fieldsOf(name) }: Arriving): Promise<void> {
+    const { shard } = this.#own;
+    await shard.backpressure();
+    const store = (tx: Transaction): void => {
+      if (tx.get(name) !== undefined) throw abortedError("the key has arrived already");
+      tx.put(incomingKeyKind + name, keyToBytes(prefix));
+      for (const [tail, value] of rows) tx.put(prefix + tail, value);
+    };
+    branch.whileLocked(() => withoutQuotas(shard, () => shard.run(store)));
+    if (this.#begun.get(branch) !== name) this.#removeIfLeft(name);
+    this.#begun.set(branch, name);
+    await shard.tipDurable();
+  }
+
+  /** Deletes the marker row. Must be called in the transaction that stores the header. */
+  end(tx: Transaction, name: Key): void {
+    tx.delete(incomingKeyKind + name);
+  }
+
+  /**
+   * Queues for the key's lock, directly after its current holder, and then deletes the elements if
+   * the marker still exists.
+   */
+  #removeIfLeft(name: Key): void {
+    const { shard, locks } = this.#own;
+    const lock = locks.take({ names: [name], isWrite: true });
+    const remove = (tx: Transaction): void => {
+      const mark = tx.get(incomingKeyKind + name);
+      if (mark === undefined) return;
+      const prefix = keyFromBytes(mark) || fieldsOf(name);
+      tx.delete(incomingKeyKind + name);
+      tx.deleteRange(prefix, keyAfterPrefix(prefix));
+    };
+    const removed = this.#own.tasks.retryUntilDone(
+      "Removing an incomplete copy of a key",
+      async () => {
+        await lock.granted;
+        locks.asHolder(lock, () => shard.run(remove));
+        await shard.tipDurable();
+      },
+    );
+    void removed.then(() => lock.release());
+  }
+}
+
+/** Returns the prefixes of the element rows whose headers have not arrived yet. */
+export function incomingElementPrefixes(view: ReadView): Key[] {
+  return Array.from(view.range(incomingKeyKind, keyAfterPrefix(incomingKeyKind)), ([row, mark]) => {
+    return keyFromBytes(mark) || fieldsOf(row.slice(incomingKeyKind.length));
+  });
+}
+
+function fieldsOf(name: Key): Key {
+  const keyAt = headerRowPrefix.length + 4;
+  return fieldRowPrefix + name.slice(headerRowPrefix.length, keyAt) + keyBytes(name.slice(keyAt));
+}

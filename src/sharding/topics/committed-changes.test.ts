@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
+import { must } from "../../base/assert.ts";
+
+for (const isKilled of [false, true]) {
+  test(`a change of more events than fit into one operation completes, killed: ${isKilled}`, async (t) => {
+    const world = await TopicShards.start(t);
+    await world.create("t", 1);
+    for (let from = 0; from < 36; from++) await world.publish("t", 1, { from, bytes: 1_000_000 });
+    const committed = world.transact(async (events) => {
+      await events.publish({ topic: "t", id: "first", payload: "x" }, { allowDuplicate: true });
+      await events.reschedule({ topic: "t", prefix: "t-" }, world.all.time.now() + 1e7);
+      await events.publish({ topic: "t", id: "t-last", payload: "x" });
+    });
+    await world.done(committed);
+    if (isKilled) await world.all.restart(1);
+    assert.equal(await world.done(world.events.eventState("t", "t-last")), "ready");
+    const { eventsPending } = await world.done(world.all.engine(0).stats());
+    const first = { topic: "t", ids: ["first"] };
+    assert.deepEqual([eventsPending, await world.done(world.events.cancel(first))], [36, 1]);
+  });
+}
+
+test("a prepared acknowledgement of several events counts after a restart", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 2);
+  await world.create("slow", 1);
+  await world.publish("t", 4);
+  const { inbox } = await world.subscribe({ topic: "t", group: "g", batchSize: 4, credits: 4 });
+  const delivery = must(inbox.deliveries[0]);
+  const { clock } = must(world.all.processes[1]);
+  assert.equal(delivery.events.length, 4);
+  const committed = world.transact(async (events) => {
+    await events.ack(delivery.deliveryId);
+    await events.publish({ topic: "slow", id: "1", payload: "x" });
+    clock.pause();
+  });
+  await world.rest(50);
+  world.all.kill(2);
+  clock.resume();
+  await world.done(committed);
+  await world.all.restart(2);
+  for (const id of ["t-0", "t-3"]) {
+    assert.equal(await world.done(world.events.eventState("t", id)), "acknowledged");
+  }
+  assert.equal(world.shardOf("t"), 2);
+});

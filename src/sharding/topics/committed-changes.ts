@@ -1,0 +1,141 @@
+/**
+ * Applies a prepared transaction's event changes after another shard has committed it, when they
+ * may no longer be refused.
+ *
+ * If the changes do not fit into one operation, they are applied one by one, and a cancel or
+ * reschedule of many events takes as many operations as it needs. The transaction stays prepared
+ * until then, so calls on its topics wait. The result of each completed change is stored in a row.
+ */
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import { keyText, keyU32 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { rescheduleTo } from "../../engine/events/event-queries.ts";
+import { settleCommittedDelivery } from "../../models/events/deliveries/settle-committed.ts";
+import { committedStepPrefix, jsonValue, readJson } from "../../models/events/topics/rows.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { LocalShard } from "../links/local-shard.ts";
+import type { StoredChange, StoredChanges } from "./stored-changes.ts";
+import { applyTopicChange } from "./topic-change.ts";
+import type { ChangeResult } from "./topic-change.ts";
+import type { TopicParts } from "./topic-parts.ts";
+
+type Parts = TopicParts & { readonly host: Pick<LocalShard, "held"> };
+
+export class CommittedChanges {
+  readonly #parts: Parts;
+  /** The ids of the transactions whose changes are being applied one by one. */
+  readonly #inSteps = new Set<string>();
+  /**
+   * The topics with a bulk cancel or reschedule in progress. Rescheduling republishes fired events,
+   * which must not wait for the transaction's own lock on the offsets.
+   */
+  readonly #changing = new Set<number | undefined>();
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    parts.model.onPublishing = ({ id }) => {
+      if (!this.#changing.has(id)) parts.heldTopics?.requireOffsets(id);
+    };
+  }
+
+  /** Applies the changes and returns their results. If it throws, the caller must retry later. */
+  finish(tx: Transaction, stored: StoredChanges): ChangeResult[] {
+    const { id, changes } = stored;
+    if (this.#inSteps.has(id)) throw new CronosError("UNAVAILABLE", "Events are being changed");
+    const hasSteps = tx.get(stepKey(id, 0)) !== undefined;
+    try {
+      const results = changes.map((change, at) => {
+        const done = hasSteps ? tx.get(stepKey(id, at)) : undefined;
+        return done === undefined ? this.#apply(tx, change) : readJson<ChangeResult>(done);
+      });
+      if (hasSteps) tx.deleteRange(stepKey(id, 0), stepKey(id, changes.length));
+      return results;
+    } catch (error) {
+      if (isCronosError(error, "TOO_LARGE")) {
+        this.#inSteps.add(id);
+        const end = (): void => void this.#inSteps.delete(id);
+        this.#parts.clock.soon(() => void this.#applyInSteps(stored).then(end, end));
+      }
+      throw error;
+    }
+  }
+
+  async #applyInSteps({ id, changes }: StoredChanges): Promise<void> {
+    const { shard, model, host } = this.#parts;
+    for (const [at, change] of changes.entries()) {
+      if (shard.tip.get(stepKey(id, at)) !== undefined) continue;
+      const selected = await this.#changeSelection(change);
+      await (shard.backpressure() ?? model.reads.pause());
+      shard.run((tx) => {
+        tx.useReserve();
+        const result = selected ?? host.held.unchecked(() => this.#apply(tx, change));
+        tx.put(stepKey(id, at), jsonValue(result));
+      });
+    }
+  }
+
+  /**
+   * Runs a cancel or reschedule in as many operations as needed. It is safe to repeat after a
+   * restart.
+   */
+  async #changeSelection(change: StoredChange): Promise<ChangeResult | undefined> {
+    const { model, shard } = this.#parts;
+    const topic = model.catalog.byId(change.topicId ?? 0);
+    if (!("selector" in change) || !topic || change.tried?.error) return undefined;
+    const how = change.kind === "cancel" ? change : rescheduleTo(change.at, shard.now);
+    this.#changing.add(topic.id);
+    try {
+      const counts = await model.changes.changeAll({ ...change.selector, topic: topic.ref }, how);
+      return { count: counts.changed };
+    } finally {
+      this.#changing.delete(topic.id);
+    }
+  }
+
+  #apply(tx: Transaction, change: StoredChange): ChangeResult {
+    const { model } = this.#parts;
+    const { onStored } = model;
+    if (change.tried?.error !== undefined) return change.tried;
+    if (!model.catalog.byId(change.topicId ?? 0)) return this.#withoutTopic(tx, change);
+    // A quota that was set after the prepare must not refuse the change.
+    model.onStored = undefined;
+    try {
+      if (change.kind === "settle") return this.#settle(tx, change);
+      const decided = { ...change, isDecided: true };
+      return applyTopicChange(tx, model, decided);
+    } catch (error) {
+      // The trial has accepted these arguments, so this is a bug. Retrying would block the topic.
+      if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
+      this.#parts.warn(`A committed transaction could not ${change.kind}: ${error.message}`);
+      return { error: { code: error.code, message: error.message } };
+    } finally {
+      model.onStored = onStored;
+    }
+  }
+
+  #settle(tx: Transaction, change: StoredChange & { kind: "settle" }): ChangeResult {
+    const { model, shard: views } = this.#parts;
+    const { singleIds, outcome } = change;
+    const isOut = model.dispatcher.open.find(change.deliveryId)?.isSettling === false;
+    if (isOut) return applyTopicChange(tx, model, change);
+    for (const deliveryId of singleIds ?? [change.deliveryId]) {
+      settleCommittedDelivery(tx, { model, views }, { deliveryId, outcome });
+    }
+    return {};
+  }
+
+  /**
+   * Handles a change whose topic no longer exists, as if the topic had been deleted just after the
+   * transaction.
+   */
+  #withoutTopic(tx: Transaction, change: StoredChange): ChangeResult {
+    const { outbox } = this.#parts.model.results;
+    if (change.kind === "children") outbox.send(tx, { kind: "recheck", number: change.number });
+    if (change.kind === "message") outbox.send(tx, change.message);
+    return change.tried ?? {};
+  }
+}
+
+function stepKey(id: string, index: number): Key {
+  return committedStepPrefix + keyText(id) + keyU32(index);
+}

@@ -1,0 +1,196 @@
+/**
+ * Assigns each new topic to the least loaded shard. Runs on the meta shard.
+ *
+ * A publish or configureTopic() creates its topic directly on that shard. Any other topic starts on
+ * the meta shard, because it may be rolled back with its transaction, or have only consumers so
+ * far. It moves as soon as it has events or settings, and the call that added them waits for the
+ * move.
+ */
+import { isCronosError } from "../../base/errors.ts";
+import { getOrCreate } from "../../base/maps.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import { namespaceOf } from "../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import type { Topic, TopicSettings } from "../../models/events/topics/topic.ts";
+import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
+import type { LocalShard } from "../links/local-shard.ts";
+import type { LoadBalancer } from "../placement/load-balancer.ts";
+import type { TopicLocations } from "./topic-locations.ts";
+import type { TopicMover } from "./topic-mover.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { isNewTopic } from "./topic-location.ts";
+import type { TopicRoutes } from "./topic-routes.ts";
+
+/**
+ * How long a call waits for its topic's move, which may be queued behind the move of a large topic.
+ */
+const WAIT_MS_MAX = 2_000;
+/**
+ * The maximum number of attempts to move a new topic. Each pauses the topic, so further moves are
+ * left to the balancer.
+ */
+const TRIES_MAX = 5;
+/**
+ * Above this many topics, the counts per shard are computed once a second instead of for each new
+ * topic.
+ */
+const COUNTED_TOPICS_MAX = 500;
+/**
+ * Above this many queued moves, each is followed by a pause, because a move takes time proportional
+ * to the number of topics in the database.
+ */
+const UNPAUSED_MOVES_MAX = 8;
+const PAUSE_MS_PER_TOPIC = 0.02;
+
+export interface NewTopicPlacerParts extends Pick<
+  TopicParts,
+  "model" | "clock" | "links" | "shard"
+> {
+  readonly host: Pick<LocalShard, "namespaces">;
+  readonly routes: TopicRoutes;
+  readonly places: TopicLocations;
+  readonly mover: TopicMover;
+  readonly loadBalancer: LoadBalancer;
+  /** Throws INVALID_ARGUMENT if the topic must not move to shard `to`. */
+  readonly check: (topicId: number, to: number) => void;
+  readonly countOn: (shard: number) => number;
+}
+
+export class NewTopicPlacer {
+  readonly #parts: NewTopicPlacerParts;
+  /** The number of failed moves of each new topic that is still on the meta shard, by topic id. */
+  readonly #waiting = new Map<number, number>();
+  /** The queued moves of new topics, by topic id. Their promises never reject. */
+  readonly #moves = new Map<number, { readonly to: number; readonly over: Promise<void> }>();
+  readonly #counts = new Map<number, number>();
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(parts: NewTopicPlacerParts) {
+    const { model, clock } = (this.#parts = parts);
+    for (const { id, awaited } of model.catalog.topics()) if (awaited) this.#waiting.set(id, 0);
+    model.onTopicCreated.add(({ id }) => {
+      this.#waiting.set(id, 0);
+      clock.soon(() => void this.#place(id));
+    });
+  }
+
+  /**
+   * Whether new topics are placed by load. They are not during an upgrade, because the previous
+   * release cannot create topics on other shards.
+   */
+  get isOn(): boolean {
+    return this.#parts.loadBalancer.mode() !== "off" && !this.#parts.places.isUpgrading;
+  }
+
+  /** Returns the number of topics on a shard, counting new topics at their destinations. */
+  countOn(shard: number): number {
+    const {
+      model: { catalog },
+      countOn,
+    } = this.#parts;
+    if (catalog.size <= COUNTED_TOPICS_MAX) this.#counts.clear();
+    return getOrCreate(this.#counts, shard, () => {
+      const leaving = [...this.#waiting.keys()].filter((id) => isPlaceable(catalog.byId(id)));
+      const coming = leaving.filter((id) => this.#moves.get(id)?.to === shard);
+      return countOn(shard) + coming.length - (shard === META_SHARD ? leaving.length : 0);
+    });
+  }
+
+  /** Creates the topics that do not exist yet, and then waits like settled(). */
+  async create(refs: readonly TopicRef[], settings: Partial<TopicSettings> = {}): Promise<void> {
+    const { shard, model, host } = this.#parts;
+    await shard.backpressure();
+    for (const ref of this.isOn ? refs : []) {
+      const isRemoved = host.namespaces.pathOf(namespaceOf(ref)) === undefined;
+      if (isRemoved || !isNewTopic(model.catalog.find(ref))) continue;
+      // Errors are ignored, because the caller's next step fails in the same way and reports them.
+      tryOrUndefined(() => this.#create(ref, settings));
+    }
+    await this.settled(refs);
+  }
+
+  /**
+   * Resolves when the existing topics among `refs` are on their shards, and the caller's process
+   * knows their locations.
+   */
+  async settled(refs: readonly TopicRef[]): Promise<void> {
+    const { model, routes, clock } = this.#parts;
+    const ids = refs.flatMap((ref) => model.catalog.find(ref)?.id ?? []);
+    const moves = ids.flatMap((id) => this.#place(id) ?? []);
+    await Promise.all(ids.flatMap((id) => routes.creating.get(id) ?? []));
+    if (moves.length > 0) await awaitWithTimeout(clock, WAIT_MS_MAX, Promise.all(moves));
+  }
+
+  /**
+   * Stops the automatic placement of a topic, for example because an operator has chosen its shard.
+   */
+  forget(topicId: number): void {
+    if (this.#waiting.delete(topicId)) this.#parts.places.changed(topicId);
+  }
+
+  /** Retries the moves that have failed. It must be called periodically. */
+  retryMoves(): void {
+    this.#counts.clear();
+    for (const id of this.#waiting.keys()) void this.#place(id);
+  }
+
+  #create(ref: TopicRef, settings: Partial<TopicSettings>): void {
+    const { shard, model, mover } = this.#parts;
+    const to = model.catalog.find(ref) === undefined ? this.#chooseShard() : undefined;
+    const { id } = shard.run((tx) => {
+      const topic = model.catalog.configure(tx, ref, settings);
+      model.onStored?.({ view: tx, namespaceId: topic.namespaceId, pending: 0, bytes: 0 });
+      if (to === undefined || to === META_SHARD) return topic;
+      return model.catalog.replace(tx, ref, { ...topic.row, away: to });
+    });
+    if (to !== undefined) this.#waiting.delete(id);
+    if (to !== undefined && to !== META_SHARD) mover.createOn(to, id);
+  }
+
+  #chooseShard(): number {
+    const shard = this.isOn ? this.#parts.loadBalancer.leastLoadedShard() : META_SHARD;
+    const count = this.#counts.get(shard);
+    if (count !== undefined) this.#counts.set(shard, count + 1);
+    return shard;
+  }
+
+  #place(id: number): Promise<void> | undefined {
+    const {
+      model: { catalog },
+      clock,
+      links,
+    } = this.#parts;
+    if (!this.#waiting.has(id) || this.#moves.has(id)) return this.#moves.get(id)?.over;
+    if (links.isClosed || catalog.byId(id)?.awaited !== undefined) return undefined;
+    const to = isPlaceable(catalog.byId(id)) ? this.#chooseShard() : META_SHARD;
+    if (to === META_SHARD) return void this.forget(id);
+    const over = this.#last.then(() => this.#move(id, to));
+    const pause = () => sleep(clock, catalog.size * PAUSE_MS_PER_TOPIC);
+    this.#last = this.#moves.size < UNPAUSED_MOVES_MAX ? over : over.then(pause);
+    this.#moves.set(id, { to, over });
+    return over;
+  }
+
+  async #move(topicId: number, to: number): Promise<void> {
+    const { mover, links } = this.#parts;
+    const check = (): void => {
+      if (!this.#waiting.has(topicId)) throw new Error("The topic was placed manually");
+      this.#parts.check(topicId, to);
+    };
+    try {
+      if (!links.isClosed) await mover.move({ topicId, to, isNeeded: false, check });
+      this.#waiting.delete(topicId);
+    } catch (error) {
+      const failures = (this.#waiting.get(topicId) ?? TRIES_MAX) + 1;
+      if (failures >= TRIES_MAX || isCronosError(error, "INVALID_ARGUMENT")) this.forget(topicId);
+      else this.#waiting.set(topicId, failures);
+    } finally {
+      this.#moves.delete(topicId);
+    }
+  }
+}
+
+function isPlaceable(topic: Topic | undefined): boolean {
+  return topic?.isWhole === true && topic.awaited === undefined;
+}

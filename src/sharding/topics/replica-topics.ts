@@ -1,0 +1,166 @@
+/** Serves stale reads of topics from this node's replicas of their shards. See node-replicas.ts. */
+import type { LinkService } from "../../cluster/links.ts";
+import { eventOperation } from "../../engine/operations/event-operations.ts";
+import type { OperationArguments } from "../../engine/operations/operation.ts";
+import { topicMovedError } from "../../models/events/topics/topic.ts";
+import { followerError } from "../../shard/follower-shard.ts";
+import type { ScopedEvents } from "../../engine/events/events-service.ts";
+import { DividedGroups } from "./divided-groups.ts";
+import { routedEvents } from "./events-on-shards.ts";
+import { HostedStreams } from "./hosted-streams.ts";
+import { serveTopicParts } from "./part-calls.ts";
+import { PublishRouter } from "./publish-router.ts";
+import { serveWebhookCalls, routedWebhooks } from "./routed-webhooks.ts";
+import { isRemoteTopic, TopicLocations } from "./topic-locations.ts";
+import { serveTopicReads, ShardedTopicReads } from "./sharded-topic-reads.ts";
+import { TopicCalls } from "./topic-calls.ts";
+import { TopicCounts } from "./topic-counts.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { topicsByShard, partitionsOn, locationOfTopic } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
+import { TopicRoutes } from "./topic-routes.ts";
+import type { TopicCallScope } from "./topic-routes.ts";
+
+/**
+ * The part of a topic that a shard has. `partitions` is undefined if the shard has the whole topic.
+ */
+export type TopicPartitions = readonly [topicId: number, partitions: readonly number[] | undefined];
+
+/** The parts of topics that each shard has. */
+type Shares = ReadonlyMap<number, readonly TopicPartitions[]>;
+
+/**
+ * Returns whether a call between processes only reads topics. Other calls must be refused, because
+ * a replica that is the leader would execute them.
+ */
+export function isTopicRead(name: string, args: readonly unknown[]): boolean {
+  if (name === "topics.call") {
+    const [, call, given = []] = args as readonly [unknown, string, OperationArguments?];
+    return call === "countsOfTopics" || !eventOperation(call).writes(given);
+  }
+  if (name === "topic reads.read") return args[0] !== "step";
+  return /^(?:topics\.counts|webhooks\.list|topic streams\.(?:replay|end))$/.test(name);
+}
+
+export class ReplicaTopics {
+  /**
+   * The expected locations of the topics that are not entirely on the meta shard. It is empty until
+   * readAll() is called.
+   */
+  shares: Shares = new Map();
+  readonly #parts: TopicParts & ReturnType<typeof offer>;
+  readonly #service: LinkService<Pick<ReplicaTopics, "has">>;
+
+  constructor(parts: TopicParts) {
+    this.#parts = { ...parts, ...offer(parts) };
+    this.#service = parts.links.offer("copied topics", {
+      has: (_from, shares) => this.has(shares),
+    });
+  }
+
+  /**
+   * Returns whether this process's replica has all of these topics open, with exactly these
+   * partitions.
+   */
+  has(shares: readonly TopicPartitions[]): boolean {
+    return shares.every(([id, partitions]) => {
+      const topic = this.#parts.model.catalog.byId(id);
+      if (topic === undefined || topic.away !== undefined) return false;
+      return String(topic.held) === String(partitions);
+    });
+  }
+
+  /**
+   * Returns an events API with which a follower of the meta shard reads the topics of all shards.
+   */
+  readAll(): { readonly events: ScopedEvents; readonly counts: TopicCounts["read"] } {
+    const parts = this.#parts;
+    const routes = new CheckedRoutes(parts, (topics) => this.#checkOf(topics));
+    const refuse = (): never => {
+      throw followerError();
+    };
+    const others = {
+      places: new TopicLocations(parts, routes),
+      topicParts: serveTopicParts(parts),
+    };
+    const nothing = async (): Promise<void> => {};
+    const placer = { gather: refuse, create: nothing, settled: nothing };
+    const shared = { ...parts, ...others, routes, placer, checkCurrent: refuse };
+    const router = new PublishRouter({ ...shared, check: refuse, create: nothing });
+    const outboxes = { catchUp: nothing };
+    const routing = { ...shared, router, outboxes, groups: new DividedGroups(shared) };
+    parts.webhooks.store = routedWebhooks(routing, parts.webhookCalls);
+    parts.monitors.useShardedReads(new ShardedTopicReads(routing));
+    parts.shard.attach({ rebuild: () => this.#findPlaces(routes) });
+    this.#findPlaces(routes);
+    const events = routedEvents(routing, parts.events);
+    return { events, counts: new TopicCounts(shared).read };
+  }
+
+  #findPlaces({ remoteTopics: placed }: TopicRoutes): void {
+    const parted = Array.from(this.#parts.model.catalog.topics()).filter((each) => !each.isWhole);
+    placed.clear();
+    for (const topic of parted.filter(isRemoteTopic)) placed.set(topic.id, locationOfTopic(topic));
+    this.shares = sharesOf(parted);
+  }
+
+  /**
+   * Returns a check that rejects unless the replicas have these topics (by default, all topics) at
+   * their current locations.
+   */
+  #checkOf(topics: Topics): () => Promise<void> {
+    const known = topics?.filter((topic) => topic !== undefined);
+    const shares = known === undefined ? this.shares : sharesOf(known);
+    return async () => {
+      const asked = Array.from(shares, ([shard, own]) => this.#service.call(shard, "has", own));
+      if ((await Promise.all(asked)).includes(false)) throw topicMovedError(known?.[0]?.name ?? "");
+    };
+  }
+}
+
+type Topics = ReturnType<TopicCallScope["topics"]>;
+
+/**
+ * Verifies the topics' locations before and after each read. Stale reads are not held during a
+ * move, and a topic that has left a replica would look empty.
+ */
+class CheckedRoutes extends TopicRoutes {
+  readonly #checkOf: (topics: Topics) => () => Promise<void>;
+
+  constructor(parts: TopicParts, checkOf: (topics: Topics) => () => Promise<void>) {
+    super(parts);
+    this.#checkOf = checkOf;
+  }
+
+  override run<T>(place: TopicCallScope, work: () => Promise<T>): Promise<T> {
+    return super.run(place, async () => {
+      const check = this.#checkOf(place.topics());
+      // Start both in the same tick, so that the locations cannot change in between.
+      const before = check();
+      const done = work();
+      await Promise.allSettled([before, done]);
+      await before.then(check);
+      return done;
+    });
+  }
+}
+
+function sharesOf(topics: readonly TopicLocation[]): Shares {
+  const shares = Array.from(topicsByShard(topics), ([shard, own]) => {
+    const shareOf = ({ id, homes }: TopicLocation): TopicPartitions => [
+      id,
+      homes && partitionsOn(homes, shard),
+    ];
+    return [shard, own.map(shareOf)] as const;
+  });
+  return new Map(shares);
+}
+
+function offer(parts: TopicParts) {
+  return {
+    calls: new TopicCalls(parts),
+    streams: new HostedStreams(parts),
+    webhookCalls: serveWebhookCalls(parts),
+    reads: serveTopicReads(parts),
+  };
+}

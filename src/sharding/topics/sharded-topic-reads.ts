@@ -1,0 +1,333 @@
+/** Runs the monitor's topic queries on the shards that have the topics, and merges the results. */
+import { keyU48, keyU48Max } from "../../base/key.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import { topicIdsOf } from "../../engine/monitor/monitor.ts";
+import { isUnfinished } from "../../models/events/changes/event-state.ts";
+import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
+import type { DeadLetterCursor } from "../../models/events/monitor/dead-scan.ts";
+import type { EventInspection } from "../../models/events/monitor/event-inspection.ts";
+import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
+import { eventResponseBytes } from "../../models/events/topics/page-size.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import { pageLimit } from "../../engine/common/page.ts";
+import type { BulkTaskRow } from "../../engine/monitor/bulk-task.ts";
+import { decodePageToken, encodePageToken } from "../../engine/monitor/page-token.ts";
+import { mergeSchedulePages, RUN_SCHEDULES_MAX } from "../../engine/monitor/schedule-lists.ts";
+import {
+  isDeadLetterCursor,
+  mostFrequentErrors,
+} from "../../engine/monitor/search-dead-letters.ts";
+import type {
+  DeadLetterErrorSummary,
+  DeadLetterPage,
+  DeadLetterSearch,
+} from "../../engine/monitor/search-dead-letters.ts";
+import type { FoundEvent, SearchPage, SearchQuery } from "../../engine/monitor/search-events.ts";
+import type {
+  RemoteMonitorCalls,
+  EventDetails,
+  GroupRef,
+  TopicIds,
+  LocalTopicReads,
+  TopicReads,
+} from "../../engine/monitor/topic-reads.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
+import {
+  mergeDeadLetterErrors,
+  mergeByKey,
+  mergeGroupStatus,
+  mergeTimelines,
+  mergeTopicStatus,
+} from "./merge-results.ts";
+import { mergePages } from "./merge-pages.ts";
+import { routedWatch } from "./routed-watch.ts";
+import type { StreamParts } from "./routed-subscription.ts";
+import { runTaskStepOnShard } from "./step-on-shard.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { topicsByShard, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
+
+/**
+ * A search without results continues on further shards for this long before it returns an empty
+ * page.
+ */
+const SEARCH_MS = 200;
+const POINTS_MS_MAX = 2_000;
+
+type Name = Exclude<keyof LocalTopicReads, "watch">;
+type Result<Read extends Name> = Awaited<ReturnType<LocalTopicReads[Read]>>;
+type Reads = LinkService<{ read(name: Name, args: readonly unknown[]): unknown }>;
+
+export function serveTopicReads({ links, monitors, shard }: TopicParts): Reads {
+  return links.offer("topic reads", {
+    read: async (_from, name, args) => {
+      const result: unknown = await Reflect.apply(monitors.local[name], monitors.local, args);
+      await shard.tipDurable();
+      return result;
+    },
+  });
+}
+
+export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
+  readonly #parts: Omit<StreamParts, "namespaceId"> & { readonly reads: Reads };
+
+  constructor(parts: Omit<StreamParts, "namespaceId"> & { readonly reads: Reads }) {
+    this.#parts = parts;
+  }
+
+  async topics(ids: TopicIds) {
+    const read = await this.#each(ids, async (shard, own) => {
+      const standings = await this.#read(shard, "topics", own);
+      return own.map((id, at) => [id, standings[at]] as const);
+    });
+    const byId = joined(read.flat(), mergeTopicStatus);
+    return ids.map((id) => {
+      const standing = byId.get(id);
+      const [topic] = this.#find([id]);
+      const partitionShards = topic?.homes && { partitionShards: topic.homes };
+      return standing && { ...standing, shard: shardOfPartition(topic), ...partitionShards };
+    });
+  }
+
+  async groups(places: readonly GroupRef[]) {
+    const ids = [...new Set(places.map(({ topicId }) => topicId))];
+    const read = await this.#each(ids, async (shard, own) => {
+      const here = new Set(own);
+      const asked = places.filter(({ topicId }) => here.has(topicId));
+      const standings = await this.#read(shard, "groups", asked);
+      return asked.map((place, at) => [place, standings[at]] as const);
+    });
+    const byPlace = joined(read.flat(), mergeGroupStatus);
+    return places.map((place) => byPlace.get(place));
+  }
+
+  async timeline(ids: TopicIds, { from, to, bins, scale }: TimeAxis) {
+    const axis = { from, to, bins, scale };
+    const now = this.#parts.clock.now();
+    // A shard may run out of time before it has read all its topics.
+    const unread = new Set<number>();
+    const read = await this.#each(ids, async (shard, own) => {
+      const lines = await this.#read(shard, "timeline", own, axis, now);
+      for (const id of own.slice(lines.topics.length)) unread.add(id);
+      return lines;
+    });
+    const lines = read.flatMap(({ topics }) => topics.map((each) => [each.topic, each] as const));
+    const byName = joined(lines, mergeTimelines);
+    const all = this.#find(ids).map(({ id, name }) =>
+      unread.has(id) ? undefined : byName.get(name),
+    );
+    const end = all.includes(undefined) ? all.indexOf(undefined) : all.length;
+    const topics = all.slice(0, end).filter((each) => each !== undefined);
+    const complete = read.every((each) => each.complete);
+    return { now, edges: read[0]?.edges ?? [], topics, complete };
+  }
+
+  search(ids: TopicIds, query: SearchQuery): Promise<SearchPage<FoundEvent>> {
+    const { routes, clock } = this.#parts;
+    return routes.run({ topics: () => this.#find(ids) }, async () => {
+      const limit = pageLimit(query.limit);
+      const until = clock.monotonic() + SEARCH_MS;
+      const runs = runsOf(this.#find(ids));
+      let scanned = 0;
+      for (const [at, run] of runs.entries()) {
+        const page = await this.#search(run, query);
+        scanned += page.scanned;
+        const following = runs[at + 1]?.[0];
+        if (page.next !== undefined || following === undefined) return { ...page, scanned };
+        if (page.items.length === 0 && (page.scanned === 0 || clock.monotonic() < until)) continue;
+        const next = encodePageToken([following.name, 0]);
+        return { items: page.items, next, scanned, complete: page.items.length >= limit };
+      }
+      return this.#read(META_SHARD, "search", [], query);
+    });
+  }
+
+  async life(topicId: number, id: string): Promise<EventDetails | undefined> {
+    const read = await this.#each([topicId], (shard) => this.#read(shard, "life", topicId, id));
+    const lives = read.filter((each) => each !== undefined);
+    if (lives.length <= 1) return lives[0];
+    const [whereabouts] = lives.flatMap((each) => each.whereabouts ?? []).sort(byRelevance);
+    // The history stays behind when a partition moves.
+    const notes = lives.flatMap(({ history }) => history);
+    const history = mergeByKey(
+      notes,
+      (note) => note,
+      (note) => note,
+    );
+    return { whereabouts, history: history.sort((a, b) => a.time - b.time) };
+  }
+
+  async deadLetters(ids: TopicIds, query: DeadLetterSearch): Promise<DeadLetterPage> {
+    const pages = await this.#each(ids, (shard, own) =>
+      this.#read(shard, "deadLetters", own, query),
+    );
+    return mergeDeadLetterPages(pages, query);
+  }
+
+  async deadErrors(...[ids, filter]: Parameters<TopicReads["deadErrors"]>) {
+    const read = await this.#each(ids, (shard, own) =>
+      this.#read(shard, "deadErrors", own, filter),
+    );
+    const parts = read.flatMap((each) => each.errors);
+    const keyOf = ({ topic, group, pattern }: DeadLetterErrorSummary) => [topic, group, pattern];
+    const errors = mostFrequentErrors(mergeByKey(parts, keyOf, mergeDeadLetterErrors));
+    return { errors, complete: read.every(({ complete }) => complete) };
+  }
+
+  async schedules(...[ids, query]: Parameters<TopicReads["schedules"]>) {
+    const read = (shard: number, own: TopicIds) => this.#read(shard, "schedules", own, query);
+    return mergeSchedulePages(await this.#each(this.#scheduled(ids), read), pageLimit(query.limit));
+  }
+
+  async runs(...[ids, query]: Parameters<TopicReads["runs"]>) {
+    const read = (shard: number, own: TopicIds) => this.#read(shard, "runs", own, query);
+    const limit = Math.min(query.limit ?? Infinity, RUN_SCHEDULES_MAX);
+    return mergeSchedulePages(await this.#each(this.#scheduled(ids), read), limit);
+  }
+
+  async withLastRuns(...[schedules]: Parameters<TopicReads["withLastRuns"]>) {
+    const ids = this.#scheduled([...new Set(schedules.map(([topicId]) => topicId))]);
+    const read = await this.#each(ids, async (shard, own) => {
+      const here = new Set(own);
+      const asked = schedules.filter(([topicId]) => here.has(topicId));
+      const listed = await this.#read(shard, "withLastRuns", asked);
+      return asked.map((each, at) => [each, listed[at]] as const);
+    });
+    const found = new Map(read.flat());
+    return schedules.map((each) => found.get(each) ?? each[1]);
+  }
+
+  async checkGroup(...[ids, filter]: Parameters<TopicReads["checkGroup"]>): Promise<void> {
+    if (filter.topic === undefined || filter.group === undefined) return;
+    await this.#each(ids, (shard, own) => this.#read(shard, "checkGroup", own, filter));
+  }
+
+  watch(topicId: number, watcher: EventWatcher): () => void {
+    return routedWatch(this.#parts, topicId, watcher);
+  }
+
+  step(task: BulkTaskRow) {
+    const { routes, model } = this.#parts;
+    const find = () => model.catalog.byId(task.topicId ?? 0);
+    if (find()?.isWhole !== false && task.parts === undefined) return undefined;
+    return routes.at(find, (topic) => {
+      return runTaskStepOnShard(task, topic, (shard, own) => this.#read(shard, "step", own));
+    });
+  }
+
+  async points(time: number) {
+    const { routes, clock } = this.#parts;
+    const read = routes.others.map((shard) => {
+      return awaitWithTimeout(clock, POINTS_MS_MAX, this.#read(shard, "points", time)).catch(
+        () => undefined,
+      );
+    });
+    return (await Promise.all(read)).flatMap((points) => points ?? []);
+  }
+
+  async #search(run: readonly Topic[], query: SearchQuery): Promise<SearchPage<FoundEvent>> {
+    const [topic] = run;
+    if (topic?.homes === undefined)
+      return this.#read(shardOfPartition(topic), "search", topicIdsOf(run), query);
+    const asked = shardsOfTopic(topic).map((shard) =>
+      this.#read(shard, "searchPart", topic.id, query),
+    );
+    const pages = (await Promise.all(asked)).filter((page) => page !== undefined);
+    const scanned = pages.reduce((sum, page) => sum + page.scanned, 0);
+    const byId = pages.flatMap(({ items, places }) => (places === undefined ? items : []));
+    if (byId.length > 0) return { items: byId.slice(0, query.limit), scanned, complete: true };
+    const ranked = pages.map((page) => ({ ...page, places: page.places ?? [] }));
+    const { items, end, isFull } = mergePages(ranked, {
+      limit: query.limit,
+      bytesOf: eventResponseBytes,
+    });
+    const complete = isFull || pages.every((page) => page.complete);
+    return { items, ...(end && { next: end.token }), scanned, complete };
+  }
+
+  /** The topics whose shards can be asked for schedules. */
+  #scheduled(ids: TopicIds): TopicIds {
+    const whole = this.#find(ids).filter(({ homes }) => homes === undefined);
+    return topicIdsOf(
+      whole.filter((topic) => !this.#parts.places.runsEarlierRelease(shardOfPartition(topic))),
+    );
+  }
+
+  #find(ids: TopicIds): Topic[] {
+    return ids.flatMap((id) => this.#parts.model.catalog.byId(id) ?? []);
+  }
+
+  #read<Read extends Name>(shard: number, name: Read, ...args: Parameters<LocalTopicReads[Read]>) {
+    return this.#parts.reads.call(shard, "read", name, args) as Promise<Result<Read>>;
+  }
+
+  /**
+   * Calls `ask` for each shard with its subset of `ids`, or once for the meta shard if none of the
+   * topics exist.
+   */
+  #each<T>(ids: TopicIds, ask: (shard: number, ids: TopicIds) => Promise<T>): Promise<T[]> {
+    return this.#parts.routes.run({ topics: () => this.#find(ids) }, () => {
+      const asked = Array.from(topicsByShard(this.#find(ids)), ([shard, own]) =>
+        ask(shard, topicIdsOf(own)),
+      );
+      return Promise.all(asked.length === 0 ? [ask(META_SHARD, [])] : asked);
+    });
+  }
+}
+
+/** Merges the results that several shards have returned for the same key. */
+function joined<Of, Part>(
+  parts: readonly (readonly [Of, Part | undefined])[],
+  join: (one: Part, other: Part) => Part,
+): Map<Of, Part> {
+  const all = new Map<Of, Part>();
+  for (const [of, part] of parts) {
+    const before = all.get(of);
+    if (part !== undefined) all.set(of, before === undefined ? part : join(before, part));
+  }
+  return all;
+}
+
+/** Orders events with the same id: unfinished events first, and then the newest first. */
+function byRelevance(a: EventInspection, b: EventInspection): number {
+  const open = Number(isUnfinished(b.state)) - Number(isUnfinished(a.state));
+  return open || b.event.createdAt - a.event.createdAt;
+}
+
+/** Groups consecutive topics that are on the same shard. A divided topic forms its own group. */
+function runsOf(topics: readonly Topic[]): Topic[][] {
+  const runs: Topic[][] = [];
+  for (const topic of topics) {
+    const last = runs.at(-1);
+    const isWhole = topic.homes === undefined && last?.[0]?.homes === undefined;
+    if (last !== undefined && isWhole && shardOfPartition(last[0]) === shardOfPartition(topic))
+      last.push(topic);
+    else runs.push([topic]);
+  }
+  return runs;
+}
+
+/**
+ * Merges the shards' pages of dead letters. The result ends at the earliest end of an input page.
+ */
+export function mergeDeadLetterPages(
+  pages: readonly DeadLetterPage[],
+  query: DeadLetterSearch,
+): DeadLetterPage {
+  const placeOf = (cursor: DeadLetterCursor) => {
+    const parts = cursor.map((each) => keyU48(query.order === "oldest" ? each : keyU48Max - each));
+    return { cursor, rank: parts.join("") };
+  };
+  const ranked = pages.map(({ items, places, next }) => {
+    const end = next === undefined ? undefined : placeOf(decodePageToken(next, isDeadLetterCursor));
+    return { items, places: places.map(placeOf), end };
+  });
+  const page = mergePages(ranked, { limit: query.limit, bytesOf: eventResponseBytes });
+  return {
+    items: page.items,
+    places: page.places.map(({ cursor }) => cursor),
+    ...(page.end && { next: encodePageToken(page.end.cursor) }),
+    scanned: pages.reduce((sum, { scanned }) => sum + scanned, 0),
+    complete: page.isFull || pages.every(({ complete }) => complete),
+  };
+}

@@ -1,0 +1,172 @@
+/**
+ * Gives one process access to the topics of all shards, by connecting the components in this
+ * folder. See docs/design/shards.md.
+ */
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import type { ScopedEvents } from "../../engine/events/events-service.ts";
+import type { DiscoveredLocks } from "../keys/discovered-locks.ts";
+import type { LocalShard } from "../links/local-shard.ts";
+import type { Coordinator } from "../transactions/coordinator.ts";
+import { CheckedPublishes } from "./checked-publishes.ts";
+import type { DirectEventsParts } from "./direct-events.ts";
+import { DividedGroups } from "./divided-groups.ts";
+import { directEvents, routedEvents } from "./events-on-shards.ts";
+import { HeldTopics } from "./held-topics.ts";
+import { HostedStreams } from "./hosted-streams.ts";
+import { OutboxSender } from "./outbox-sender.ts";
+import { serveTopicParts } from "./part-calls.ts";
+import { PreparedEvents } from "./prepared-events.ts";
+import type { PreparedEventsParts } from "./prepared-events.ts";
+import { PublishRouter } from "./publish-router.ts";
+import type { PublishRouterParts } from "./publish-router.ts";
+import { RoutedChanges } from "./routed-changes.ts";
+import type { RoutedChangesParts } from "./routed-changes.ts";
+import type { RoutedEventsParts } from "./routed-events.ts";
+import { serveWebhookCalls, routedWebhooks } from "./routed-webhooks.ts";
+import { TopicLocations } from "./topic-locations.ts";
+import { serveTopicReads, ShardedTopicReads } from "./sharded-topic-reads.ts";
+import { TopicCalls } from "./topic-calls.ts";
+import { TopicCopier } from "./topic-copier.ts";
+import { TopicCounts } from "./topic-counts.ts";
+import { TopicLoads } from "./topic-loads.ts";
+import { TopicMover } from "./topic-mover.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { isNewTopic, locationOfTopic, shardOfPartition } from "./topic-location.ts";
+import { TopicPlacer } from "./topic-placer.ts";
+import type { PlacementCalls, TopicPlacerParts } from "./topic-placer.ts";
+import { TopicRoutes } from "./topic-routes.ts";
+
+type ShardedTopicsParts = PreparedEventsParts &
+  Pick<LocalShard, "held" | "tasks"> &
+  Pick<TopicPlacerParts, "owners" | "loadBalancer"> &
+  Pick<DirectEventsParts, "checkCurrent">;
+
+export class ShardedTopics {
+  /**
+   * The routed events API. The meta shard supports all calls, and other shards only the calls of
+   * DirectEvents.
+   */
+  readonly events: ScopedEvents;
+  /** Only the meta shard has a placer. */
+  readonly placer: TopicPlacer | undefined;
+  readonly places: TopicLocations;
+  readonly counts: TopicCounts["read"];
+  onMoved: TopicMover["onMoved"] = () => {};
+  readonly #parts: TopicParts;
+  readonly #routes: TopicRoutes;
+  readonly #changing: RoutedChangesParts;
+
+  constructor(given: ShardedTopicsParts) {
+    const parts = { ...given, heldTopics: new HeldTopics(given.held) };
+    const routes = new TopicRoutes(parts);
+    const calls = new TopicCalls(parts);
+    const copies = new TopicCopier(parts);
+    const streams = new HostedStreams(parts);
+    const loads = new TopicLoads(parts);
+    const reads = serveTopicReads(parts);
+    this.#parts = parts;
+    this.#routes = routes;
+    this.counts = new TopicCounts({ ...parts, routes, calls }).read;
+    const places = new TopicLocations(parts, routes);
+    const topicParts = serveTopicParts(parts);
+    this.places = places;
+    const placer: RoutedEventsParts["placer"] = {
+      gather: (topic) => this.placer?.gather(topic),
+      create: async (refs, settings) => this.placer?.newTopics.create(refs, settings),
+      settled: async (refs) => this.placer?.newTopics.settled(refs),
+    };
+    const placement = parts.links.offer<PlacementCalls>("topic placement", {
+      gather: (_from, id) => placer.gather({ id }),
+      create: (_from, refs) => placer.create(refs),
+      settled: (_from, refs) => placer.settled(refs),
+    });
+    const create = async (refs: readonly TopicRef[]): Promise<void> => {
+      await parts.links.whenUp(META_SHARD);
+      if (!places.isUpgrading) await placement.call(META_SHARD, "create", refs);
+    };
+    const outboxes = new OutboxSender({ ...parts, places, changesOf: this.changesOf });
+    const shared = { ...parts, routes, places, calls, streams, topicParts, placer, outboxes };
+    this.#changing = { ...shared, placement, preparedEvents: new PreparedEvents(parts) };
+    const checked = new CheckedPublishes(shared);
+    const checks = parts.links.offer<Pick<CheckedPublishes, "publish">>("checked publishes", {
+      publish: (_from, topic, request) => checked.publish(topic, request),
+    });
+    const check: PublishRouterParts["check"] = (topic, request) => {
+      return checks.call(META_SHARD, "publish", locationOfTopic(topic), request);
+    };
+    const router = new PublishRouter({ ...shared, check, create });
+    const routing = { ...shared, router, groups: new DividedGroups(shared) };
+    const webhookCalls = serveWebhookCalls(parts);
+    if (parts.links.own !== META_SHARD) {
+      this.events = directEvents(routing, parts.events);
+      return;
+    }
+    const mover = new TopicMover({ ...shared, copies });
+    mover.onMoved = (moved) => this.onMoved(moved);
+    this.placer = new TopicPlacer({ ...shared, mover, loads });
+    this.events = streams.routed = calls.routed = routedEvents(routing, parts.events);
+    parts.webhooks.store = routedWebhooks(routing, webhookCalls);
+    parts.monitors.useShardedReads(new ShardedTopicReads({ ...routing, reads }));
+  }
+
+  /**
+   * Returns the event changes of the coordinator's transaction, and creates the collection on first
+   * use.
+   */
+  readonly changesOf = (coordinator: Coordinator, found?: DiscoveredLocks): RoutedChanges => {
+    const { deferred } = coordinator;
+    if (deferred instanceof RoutedChanges) return deferred;
+    return new RoutedChanges(this.#changing, coordinator, found);
+  };
+
+  /** Whether a write must go through `events`, instead of straight into this shard's model. */
+  isAway(ref: TopicRef): boolean {
+    const { model, links, heldTopics } = this.#parts;
+    const topic = model.catalog.find(ref);
+    if (isNewTopic(topic) && this.placer?.newTopics.isOn === true) return true;
+    if (topic === undefined) return links.own !== META_SHARD;
+    if (heldTopics?.isFree(topic.id) === false) return true;
+    return !topic.isWhole || this.#routes.held(topic.id) !== undefined;
+  }
+
+  /** Applies isAway() to the topic of a delivery. */
+  isDeliveryRemote(deliveryId: string): boolean {
+    const topic = this.places.byId(unverifiedDeliveryOrigin(deliveryId)?.topicId ?? 0);
+    if (topic === undefined) return this.#parts.links.own !== META_SHARD;
+    return this.isAway(topicRef(topic.namespaceId, topic.name));
+  }
+
+  /** Returns the topic's shard, or the meta shard if the topic is divided or unknown. */
+  ownerOf(namespaceId: number, name: string): number {
+    const topic = this.places.find(namespaceId, name);
+    const isDirect = topic?.homes === undefined && !this.places.runsEarlierRelease(META_SHARD);
+    return isDirect ? shardOfPartition(topic) : META_SHARD;
+  }
+
+  ownerOfDelivery(deliveryId: string): number {
+    const { topicId = 0, partition } = unverifiedDeliveryOrigin(deliveryId) ?? {};
+    return shardOfPartition(this.places.byId(topicId), partition);
+  }
+
+  /** Starts moving a topic (see TopicPlacer.place()). Throws NOT_FOUND if it does not exist. */
+  place(ref: TopicRef, shard: number, partitions?: readonly number[]): void {
+    this.placer?.place(this.#parts.model.catalog.get(ref), shard, partitions);
+  }
+
+  /** Returns the number of topics on a shard. Runs on the meta shard. */
+  countOn(shard: number): number {
+    return this.placer?.countOn(shard) ?? 0;
+  }
+
+  /** Resolves when the calls that are now running have finished. */
+  callsDone(): Promise<void> {
+    return this.#routes.drained();
+  }
+
+  close(): void {
+    this.placer?.close();
+  }
+}

@@ -1,0 +1,229 @@
+/**
+ * Copies the names and locations of all topics to every process, so that each can send its clients'
+ * events directly to the right shard. The meta shard announces changes, and holds the processes'
+ * calls during a move.
+ *
+ * A process that has missed an update is refused by the shard that it calls: see topicMovedError().
+ */
+import { outcomeOfFailedCall } from "../../base/outcome.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import { topicRefName, namespaceOf, topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { locationOfTopic, shardsOfTopic } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
+import type { HeldCalls, TopicRoutes } from "./topic-routes.ts";
+
+/** How long a move waits for a process that does not reply. */
+const DRAIN_MS_MAX = 2_000;
+
+type Hold = readonly [topicId: number, what: HeldCalls] | undefined;
+
+interface Calls {
+  /**
+   * Replaces all locations. `key` is the key for delivery ids; the previous release omits it, and
+   * gets no upgraded() in return.
+   */
+  all(places: readonly TopicLocation[], key?: Uint8Array): void;
+  upgraded(): void;
+  put(place: TopicLocation): void;
+  remove(topicId: number): void;
+  hold(hold: Hold): void;
+  drained(topicId: number): void;
+  /** Makes subscriptions rejoin the held topic, which these shards have closed and reopened. */
+  rejoin(shards: readonly number[]): void;
+  ping(): void;
+  /** Resolves when the caller knows the topic, if it exists. */
+  announced(ref: TopicRef): void;
+}
+
+export class TopicLocations {
+  /** Grows whenever a topic is added, moved or removed. */
+  version = 0;
+  readonly #parts: TopicParts;
+  readonly #routes: TopicRoutes;
+  readonly #service: LinkService<Calls>;
+  /** This process's copy of the locations. The meta shard uses its catalog instead. */
+  readonly #byId = new Map<number, TopicLocation>();
+  readonly #byName = new Map<string, TopicLocation>();
+  /** The locations from before the meta shard went down, kept until it sends new ones. */
+  readonly #former = new Map<number, TopicLocation>();
+  readonly #upgraded = new Set<number>();
+  #hold: Hold;
+
+  constructor(parts: TopicParts, routes: TopicRoutes) {
+    const { links, model, shard } = parts;
+    this.#parts = parts;
+    this.#routes = routes;
+    this.#service = links.offer<Calls>("topic places", {
+      all: (from, places, key) => {
+        this.#former.clear();
+        this.#takeAll(places);
+        if (key === undefined) return;
+        model.dispatcher.open.key = Buffer.from(key);
+        this.#upgraded.add(from);
+        this.#service.notify(from, "upgraded");
+      },
+      upgraded: (from) => void this.#upgraded.add(from),
+      put: (_from, place) => this.#take(place),
+      remove: (_from, topicId) => this.#forget(topicId),
+      hold: (_from, hold) => (hold === undefined ? routes.release() : routes.hold(...hold)),
+      drained: (_from, topicId) => routes.drained(topicId),
+      rejoin: async (_from, shards) => {
+        // Ping the shards first, because their "moved" messages travel on other links and may not
+        // have arrived yet.
+        await Promise.allSettled(shards.map((each) => this.#service.call(each, "ping")));
+        await routes.runAhead();
+      },
+      ping: () => {},
+      announced: (_from, ref) => routes.creating.get(model.catalog.find(ref)?.id ?? 0),
+    });
+    links.onDown((other) => this.#upgraded.delete(other));
+    if (links.own === META_SHARD) {
+      links.onUp((other) => this.#sendAll(other));
+      shard.attach({ rebuild: () => links.others.forEach((other) => this.#sendAll(other)) });
+      model.onTopicCreated.add(({ id }) => {
+        // A topic that is created on another shard is announced when it is there.
+        if (this.byId(id)?.away === undefined) this.changed(id);
+      });
+      return;
+    }
+    links.onDown((other) => {
+      if (other !== META_SHARD) return;
+      for (const [id, place] of this.#byId) this.#former.set(id, place);
+      this.#takeAll([]);
+      routes.release();
+    });
+  }
+
+  find(namespaceId: number, name: unknown): TopicLocation | undefined {
+    if (typeof name !== "string") return undefined;
+    const { links, model } = this.#parts;
+    if (links.own === META_SHARD) return model.catalog.find(topicRef(namespaceId, name));
+    return this.#byName.get(`${namespaceId} ${name}`);
+  }
+
+  byId(topicId: number): TopicLocation | undefined {
+    const { links, model } = this.#parts;
+    return links.own === META_SHARD ? model.catalog.byId(topicId) : this.#byId.get(topicId);
+  }
+
+  /** Returns a topic's name for permission checks, even while the meta shard restarts. */
+  lastKnown(topicId: number): Pick<TopicLocation, "name" | "namespaceId"> | undefined {
+    return this.byId(topicId) ?? this.#former.get(topicId);
+  }
+
+  /**
+   * Returns whether a shard still runs the previous release. Either this shard or `shard` must be
+   * the meta shard.
+   */
+  runsEarlierRelease(shard: number): boolean {
+    const { links, isCopy } = this.#parts;
+    if (shard === links.own || isCopy === true) return false;
+    return links.linkToken(shard) !== undefined && !this.#upgraded.has(shard);
+  }
+
+  /**
+   * Whether some node runs the previous release. Such a node could become the leader of any shard.
+   */
+  get isUpgrading(): boolean {
+    return this.#parts.links.olderNode !== undefined || this.runsEarlierRelease(META_SHARD);
+  }
+
+  /** Resolves when this process has received everything that the meta shard has sent so far. */
+  async catchUp(): Promise<void> {
+    await this.#service.call(META_SHARD, "ping");
+  }
+
+  /**
+   * Returns whether a call on an unknown topic was refused because the topic has just been created
+   * on another shard.
+   */
+  async wasCreated(ref: TopicRef, error: unknown): Promise<boolean> {
+    const isRefused = outcomeOfFailedCall(error) === "moved";
+    if (!isRefused || this.isUpgrading) return false;
+    await this.#service.call(META_SHARD, "announced", ref);
+    return this.find(namespaceOf(ref), topicRefName(ref)) !== undefined;
+  }
+
+  /** Announces a topic's new location or its removal to all processes. Runs on the meta shard. */
+  changed(topicId: number): void {
+    const topic = this.byId(topicId);
+    this.version++;
+    for (const other of this.#parts.links.others) {
+      if (topic === undefined) this.#service.notify(other, "remove", topicId);
+      else this.#service.notify(other, "put", locationOfTopic(topic));
+    }
+  }
+
+  /**
+   * Makes all processes hold calls on a topic, or releases the hold if `hold` is undefined. Runs on
+   * the meta shard.
+   */
+  hold(hold: Hold): void {
+    if (String(hold) === String(this.#hold)) return;
+    this.#hold = hold;
+    for (const each of [META_SHARD, ...this.#parts.links.others])
+      this.#service.notify(each, "hold", hold);
+  }
+
+  /** Resolves when the calls that are now running on the topic have finished in all processes. */
+  async drained(topicId: number): Promise<void> {
+    const { links, clock } = this.#parts;
+    const others = links.others.map((other) => this.#service.call(other, "drained", topicId));
+    const own = this.#routes.drained(topicId);
+    await Promise.all([own, awaitWithTimeout(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
+  }
+
+  /**
+   * Resolves when the subscriptions of all processes have rejoined the held topic at its new
+   * location.
+   */
+  async rejoined(shards: readonly number[]): Promise<void> {
+    const { links, clock } = this.#parts;
+    const others = links.others.map((other) => this.#service.call(other, "rejoin", shards));
+    const own = this.#routes.runAhead();
+    await Promise.all([own, awaitWithTimeout(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
+  }
+
+  #sendAll(other: number): void {
+    const { catalog, dispatcher } = this.#parts.model;
+    this.#service.notify(
+      other,
+      "all",
+      Array.from(catalog.topics(), locationOfTopic),
+      dispatcher.open.key,
+    );
+    this.#service.notify(other, "hold", this.#hold);
+  }
+
+  #takeAll(places: readonly TopicLocation[]): void {
+    this.version++;
+    for (const each of [this.#byId, this.#byName, this.#routes.remoteTopics]) each.clear();
+    for (const place of places) this.#take(place);
+  }
+
+  #take(place: TopicLocation): void {
+    this.#forget(place.id);
+    this.#byId.set(place.id, place);
+    this.#byName.set(`${place.namespaceId} ${place.name}`, place);
+    if (isRemoteTopic(place)) this.#routes.remoteTopics.set(place.id, place);
+  }
+
+  #forget(topicId: number): void {
+    const place = this.#byId.get(topicId);
+    this.version++;
+    if (place === undefined) return;
+    const name = `${place.namespaceId} ${place.name}`;
+    if (this.#byName.get(name) === place) this.#byName.delete(name);
+    this.#byId.delete(topicId);
+    this.#routes.remoteTopics.delete(topicId);
+  }
+}
+
+/** Returns whether any part of the topic is outside of the meta shard. */
+export function isRemoteTopic(topic: TopicLocation): boolean {
+  return shardsOfTopic(topic).some((shard) => shard !== META_SHARD);
+}

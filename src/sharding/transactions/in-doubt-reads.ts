@@ -1,0 +1,44 @@
+/**
+ * Detects in-doubt reads. A snapshot lacks the writes of transactions that are prepared on its
+ * shard, although they may already be committed and visible on their commit-point shard. So a
+ * transaction that has read such rows must be validated at commit, even if it has used no other
+ * shard.
+ */
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { TransactionFootprint } from "../../shard/retry-priorities.ts";
+import type { LocalShard } from "../links/local-shard.ts";
+import { footprintsConflict } from "./held-rows.ts";
+import type { LockRequest } from "./key-locks.ts";
+import { lockFootprintOf } from "./lock-names.ts";
+import type { PreparedTransactions } from "./prepared.ts";
+
+/** Records which rows are prepared. It must be created before the snapshot is taken. */
+export class InDoubtReads {
+  readonly #prepared: PreparedTransactions;
+  readonly #locks: readonly LockRequest[];
+  readonly #held: readonly TransactionFootprint[];
+  readonly #preparedCount: number;
+  readonly #index: number;
+
+  constructor({ shard, held }: Pick<LocalShard, "shard" | "held">, prepared: PreparedTransactions) {
+    this.#held = held.footprints;
+    this.#prepared = prepared;
+    this.#locks = prepared.writeLocks;
+    this.#preparedCount = prepared.count;
+    this.#index = shard.lastIndex;
+  }
+
+  /** Returns whether the transaction may have read rows that a prepared transaction writes. */
+  affect(transaction: InteractiveTransaction, rows: TransactionFootprint): boolean {
+    // A transaction that has waited for retry priority, or runs long, has a snapshot that is newer
+    // than the recorded locks.
+    const hasMovedOn = transaction.readVersion > this.#index;
+    if (hasMovedOn && this.#prepared.count > this.#preparedCount) return true;
+    if (this.#held.some((each) => footprintsConflict(each, rows))) return true;
+    if (this.#locks.length === 0) return false;
+    const { names } = lockFootprintOf(transaction);
+    if (names === undefined) return true;
+    const read = new Set(names);
+    return this.#locks.some((lock) => lock.names?.some((name) => read.has(name)) ?? read.size > 0);
+  }
+}

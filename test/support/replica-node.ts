@@ -1,0 +1,120 @@
+/**
+ * A node with a replica of each simulated shard. Follower replicas stay frozen until the test calls
+ * catchUp(). A leader replica is the shard itself.
+ */
+import type { TestContext } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { Engine } from "../../src/engine/engine.ts";
+import { noMetrics } from "../../src/engine/common/metrics.ts";
+import { engineSettings } from "../../src/engine/common/settings.ts";
+import { NodeReplicas } from "../../src/sharding/copies/node-replicas.ts";
+import { SimulatedNetwork } from "../../src/ports/simulated-network.ts";
+import { Clients } from "../../src/protocols/clients.ts";
+import type { OpenPort } from "../../src/protocols/open-port.ts";
+import { commandTable as table } from "../../src/protocols/resp/commands.ts";
+import { listenResp } from "../../src/protocols/resp/listen.ts";
+import type { RespServerOptions } from "../../src/protocols/resp/resp-server.ts";
+import { RespReplicaReads } from "../../src/protocols/resp/routing/stale-reads.ts";
+import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
+import { PipeClient } from "./pipe-client.ts";
+import type { SimulatedShards } from "./simulated-shards.ts";
+
+interface Copy {
+  readonly engine: Engine;
+  readonly copies: NodeReplicas;
+  readonly resp: RespServerOptions;
+  catchUp(): void;
+}
+
+export class ReplicaNode {
+  readonly #all: SimulatedShards;
+  readonly #copies: Copy[] = [];
+
+  private constructor(all: SimulatedShards) {
+    this.#all = all;
+  }
+
+  /** Starts a node that is the leader of shard `led` and a follower of all other shards. */
+  static async start(t: TestContext, all: SimulatedShards, led?: number): Promise<ReplicaNode> {
+    const node = new ReplicaNode(all);
+    const { time: clock, random } = all;
+    const network = new SimulatedNetwork({ clock, random, delayMsMax: 0 });
+    const onFault = (fault: unknown): void => void all.faults.push(fault);
+    for (const own of all.storages.keys()) {
+      const { engine, catchUp } = own === led ? leader(all, own) : follower(all, own);
+      const copies = new NodeReplicas(engine, {
+        own,
+        network: network.host(),
+        addressOf: String,
+        onFault,
+      });
+      const clients = new Clients(clock, engine.users);
+      const about = { nodeName: "n", memoryBytes: () => 0, onFault };
+      const resp = { ...about, engine, clock, table, clients };
+      const oldReads = new RespReplicaReads(copies, resp, () => engine.refresh("keys"));
+      node.#copies.push({ engine, copies, catchUp, resp: { ...resp, oldReads } });
+      await copies.start();
+      t.after(() => copies.close());
+    }
+    await all.time.advance(10);
+    return node;
+  }
+
+  /** The engine of the meta shard. */
+  get engine(): Engine {
+    return must(this.#copies[0]).engine;
+  }
+
+  show(): Promise<boolean> {
+    return this.#all.until(must(this.#copies[0]).copies.refreshAll());
+  }
+
+  /** Brings the replicas of the given shards up to date, or all replicas if none is given. */
+  async catchUp(...shards: readonly number[]): Promise<void> {
+    await this.#all.time.advance(100);
+    for (const shard of shards.length > 0 ? shards : this.#copies.keys()) this.catchUpNow(shard);
+  }
+
+  catchUpNow(shard: number): void {
+    this.#copies[shard]?.catchUp();
+  }
+
+  /** Connects a client to the process of a shard. `more` overrides options of the listener. */
+  async connect(shard: number, more: Partial<RespServerOptions>): Promise<PipeClient> {
+    const client = new PipeClient(1);
+    const openPort: OpenPort = async (address, acceptor) => {
+      acceptor.acceptRelayed(client.socket);
+      return { ...address, close: async () => {} };
+    };
+    await listenResp({ ...must(this.#copies[shard]).resp, ...more, host: "", port: 1, openPort });
+    return client;
+  }
+}
+
+function leader(all: SimulatedShards, own: number): Pick<Copy, "engine" | "catchUp"> {
+  return { engine: all.engine(own), catchUp: () => {} };
+}
+
+function follower(all: SimulatedShards, own: number): Pick<Copy, "engine" | "catchUp"> {
+  const { shard } = all.engine(own).shardParts;
+  let state = shard.snapshot();
+  const rows = {
+    index: shard.durableIndex,
+    snapshot: () => {
+      const get = state.get.bind(state);
+      const range = state.range.bind(state);
+      return { get, range, release: () => {} };
+    },
+  };
+  const parts = { clock: all.time, random: all.random, base: openMemoryTree(), warn: () => {} };
+  const engine = Engine.follow({
+    ...parts,
+    rows,
+    settings: engineSettings({}),
+    metrics: noMetrics,
+  });
+  return {
+    engine,
+    catchUp: () => void ([state, rows.index] = [shard.snapshot(), shard.durableIndex]),
+  };
+}
