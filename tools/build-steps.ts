@@ -3,7 +3,7 @@
  * checks types: `npm run check` does.
  */
 import { bundleConsole, consoleFolder } from "./bundle-console.ts";
-import { bundle, bundleFiles } from "./bundle.ts";
+import { bundle, bundleFiles, bundleTestProgram } from "./bundle.ts";
 import { listFile, writeSbom } from "./bundled-packages.ts";
 import { runIfOutdated } from "./build-stamps.ts";
 import type { BuildStep } from "./build-stamps.ts";
@@ -44,6 +44,7 @@ const modulesStep: BuildStep = {
   outputs: ["dist/src/index.js"],
   async run(root) {
     await runCompiler(root, "tools/tsconfig.modules.json");
+    await bundleTestProgram(root, "test/support/layout-program.ts");
     removeStaleOutputs(root);
   },
 };

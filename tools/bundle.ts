@@ -57,21 +57,28 @@ const searchPackages: Plugin = {
   },
 };
 
+const commonOptions = {
+  bundle: true,
+  platform: "node",
+  target: "node20.19",
+  external: ["lmdb"],
+  // With --enable-source-maps, stack traces show the lines of the sources.
+  sourcemap: true,
+  sourcesContent: false,
+  legalComments: "none",
+  metafile: true,
+  logLevel: "warning",
+} satisfies BuildOptions;
+
+const scriptOptions = {
+  format: "cjs",
+  // A script from the code cache cannot call import().
+  supported: { "dynamic-import": false },
+} satisfies BuildOptions;
+
 /** Writes the bundle below `root`/dist. */
 export async function bundle(root: string): Promise<void> {
-  const common = {
-    absWorkingDir: root,
-    bundle: true,
-    platform: "node",
-    target: "node20.19",
-    external: ["lmdb"],
-    // With --enable-source-maps, stack traces show the lines of the sources.
-    sourcemap: true,
-    sourcesContent: false,
-    legalComments: "none",
-    metafile: true,
-    logLevel: "warning",
-  } satisfies BuildOptions;
+  const common = { ...commonOptions, absWorkingDir: root };
   const optimizer = optimizeSources(root);
   const results = await Promise.all([
     build({
@@ -85,11 +92,9 @@ export async function bundle(root: string): Promise<void> {
     }),
     build({
       ...common,
+      ...scriptOptions,
       entryPoints: ["src/cli/program.ts"],
       outfile: program,
-      format: "cjs",
-      // A script from the code cache cannot call import().
-      supported: { "dynamic-import": false },
       plugins: [searchPackages, optimizer],
     }),
     build({ ...common, entryPoints: ["src/cli/main.ts"], outfile: launcher, format: "esm" }),
@@ -108,6 +113,22 @@ export async function bundle(root: string): Promise<void> {
   const licenses = `${libraryFolder}/LICENSES.txt`;
   writeFileSync(join(root, licenses), recordBundled(root, "lib", inputs));
   removeOthers(root, new Set([...outputs, consoleFolder, licenses]));
+}
+
+/** Bundles a variant of the program for tests, into a .cjs file beside its compiled module. */
+export async function bundleTestProgram(root: string, entry: string): Promise<void> {
+  const outfile = join(root, "dist", entry.replace(/ts$/, "cjs"));
+  await build({
+    ...commonOptions,
+    ...scriptOptions,
+    absWorkingDir: root,
+    entryPoints: [entry],
+    outfile,
+    plugins: [searchPackages],
+    // Test fixtures use import.meta in functions that the program does not call.
+    logOverride: { "empty-import-meta": "silent" },
+  });
+  writeFileSync(outfile, asAscii(readFileSync(outfile, "utf8")));
 }
 
 /**
