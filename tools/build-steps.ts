@@ -8,9 +8,9 @@ import { listFile, writeSbom } from "./bundled-packages.ts";
 import { runIfOutdated } from "./build-stamps.ts";
 import type { BuildStep } from "./build-stamps.ts";
 import { removeStaleOutputs } from "./clean-dist.ts";
+import { compileModules } from "./compile-modules.ts";
 import { writeTypes } from "./package-types.ts";
 import { projectRoot } from "./source-tree.ts";
-import { runCompiler } from "./typescript-compiler.ts";
 
 /** A change of the build or of a dependency can change every output. */
 const everywhere = ["tools", "package.json", "package-lock.json", "tsconfig.json"];
@@ -36,20 +36,19 @@ const packageSteps: readonly BuildStep[] = [
   },
 ];
 
-/** Every source as a module of its own below dist/. */
 const modulesStep: BuildStep = {
   name: "modules",
   inputs: ["src", "test", "bench", "console", ...everywhere],
   readsTests: true,
   outputs: ["dist/src/index.js"],
   async run(root) {
-    await runCompiler(root, "tools/tsconfig.modules.json");
+    compileModules(root);
     await bundleTestProgram(root, "test/support/layout-program.ts");
     removeStaleOutputs(root);
   },
 };
 
-/** Resolves with the exit status. */
+/** Runs the outdated steps, and returns the exit status. */
 export async function runBuild(args: readonly string[]): Promise<number> {
   const unknown = args.find((argument) => argument !== "--package");
   if (unknown !== undefined) {

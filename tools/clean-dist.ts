@@ -1,6 +1,6 @@
 /**
  * Removes files without a source from dist/, so that the tests of a deleted file no longer run.
- * Part of `npm run build`; tsc itself never removes an output.
+ * Part of `npm run build`.
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
