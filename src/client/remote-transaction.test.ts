@@ -244,3 +244,40 @@ for (const step of ["begin", "write", "commit"] as const) {
     assert.equal(await database.keys.get("n"), undefined);
   });
 }
+
+for (const mode of ["database", "remote"] as const) {
+  test(`${mode}: an async helper that is not awaited is stored completely or not at all`, async (t) => {
+    const db: Database = (await serveDatabase(t))[mode];
+    const save = (ids: readonly number[]) => {
+      return db.transact(async (tx) => {
+        const insert = async (_id: number) => tx.bucket("lines").insert({ _id });
+        const insertAll = async () => {
+          for (const id of ids) await insert(id);
+        };
+        await tx.keys().increment("orders");
+        // This handler stands in for a process that logs unhandled rejections.
+        insertAll().catch(() => {});
+      });
+    };
+    await save([1, 2, 3]);
+    await assert.rejects(save([4, 5, 1]), { code: "ALREADY_EXISTS" });
+    await assert.rejects(save([1]), { code: "ALREADY_EXISTS" });
+    assert.equal(String(await db.keys.get("orders")), "1");
+    assert.equal(await db.bucket("lines").count(), 3);
+  });
+
+  test(`${mode}: errors that the function has handled may arrive after it returns`, async (t) => {
+    const db: Database = (await serveDatabase(t))[mode];
+    await db.keys.set("text", "a");
+    await db.transact(async (tx: RemoteTransaction) => {
+      await tx.keys().increment("commits");
+      await Promise.all([1, 2, 3].map(() => tx.keys().increment("text"))).catch(() => {});
+    });
+    await db.transact(async (tx: RemoteTransaction) => {
+      await tx.keys().increment("commits");
+      const ignored = tx.keys().increment("text");
+      ignored.catch(() => {});
+    });
+    assert.equal(String(await db.keys.get("commits")), "2");
+  });
+}

@@ -114,5 +114,9 @@ export function checkedTransaction(data: TransactionData, calls: AwaitedCalls): 
 }
 
 export function transactionEndedError(operation: string): CronosError {
-  return new CronosError("CLOSED", `Call and await ${operation} inside the transaction function`);
+  return new CronosError(
+    "CLOSED",
+    `Call and await ${operation} inside the transaction function: the transaction has ended, ` +
+      "and may have committed without this call",
+  );
 }

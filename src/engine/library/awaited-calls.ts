@@ -3,12 +3,17 @@
  * fails without being awaited, the transaction must fail too, rather than be applied in part.
  *
  * A missing `await` is detected by overriding `then`, which `await` calls on a Promise subclass.
+ * That misses a call inside an async helper which is itself not awaited. Such a call is recognized
+ * by failing after the transaction function has returned.
  */
 import { CronosError } from "../../base/errors.ts";
+import { afterPromises } from "../../ports/machine-time.ts";
 
 /** The promise of one call, which records whether it has been awaited. */
 class Operation<T> extends Promise<T> {
   isAwaited = false;
+  /** Whether the caller has attached an error handler with catch(). */
+  isCaught = false;
   #name = "";
 
   /** Makes then(), catch() and finally() return plain promises. */
@@ -29,6 +34,13 @@ class Operation<T> extends Promise<T> {
   ): Promise<A | B> {
     this.isAwaited = true;
     return super.then(onDone, onFailed);
+  }
+
+  override catch<B = never>(
+    onFailed?: ((reason: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<T | B> {
+    this.isCaught = true;
+    return super.catch(onFailed);
   }
 
   /** Settles when the operation is done or has failed; this does not count as awaiting it. */
@@ -61,6 +73,9 @@ export class AwaitedCalls {
   readonly #open = new Set<Operation<unknown>>();
   /** The error of the first operation that failed without being awaited. */
   #failure: { readonly reason: unknown } | undefined;
+  #hasReturned = false;
+  /** If the function has caught the first error of a Promise.all(), the others may come later. */
+  #hasSeenFailure = false;
 
   /** Tracks a call and returns an equivalent promise that never causes an unhandled rejection. */
   watch<T>(name: string, outcome: Promise<T>): Promise<T> {
@@ -68,14 +83,19 @@ export class AwaitedCalls {
     this.#open.add(operation);
     void operation.settled().then((end) => {
       this.#open.delete(operation);
-      if ("failure" in end && !operation.isAwaited) this.#failure ??= { reason: end.failure };
+      if ("failure" in end) this.#onFailure(operation, end.failure);
     });
     return operation;
   }
 
   /** Waits for pending operations, then throws the first error that was not awaited. */
   async allDone(): Promise<void> {
-    while (this.#open.size > 0) await Promise.all(Array.from(this.#open, (one) => one.settled()));
+    this.#hasReturned = true;
+    while (this.#open.size > 0) {
+      await Promise.all(Array.from(this.#open, (one) => one.settled()));
+      // Let a helper that was waiting for these calls make its next one.
+      await new Promise<void>(afterPromises);
+    }
     if (this.#failure !== undefined) throw this.#failure.reason;
   }
 
@@ -92,6 +112,12 @@ export class AwaitedCalls {
       return [name, this.#watchedCall(`${path}${name}`, value as (...args: unknown[]) => unknown)];
     });
     return Object.fromEntries(entries) as Api;
+  }
+
+  #onFailure({ isAwaited, isCaught }: Operation<unknown>, reason: unknown): void {
+    if (isCaught) return;
+    if (isAwaited && (!this.#hasReturned || this.#hasSeenFailure)) this.#hasSeenFailure = true;
+    else this.#failure ??= { reason };
   }
 
   #watchedCall(
