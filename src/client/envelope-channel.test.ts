@@ -8,6 +8,7 @@ import { must } from "../base/assert.ts";
 import { exchangePath } from "../protocols/grpc/envelopes/envelope.ts";
 import { connect } from "./connect.ts";
 import type { RemoteDatabase } from "./connect.ts";
+import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
 
 /** Records the rpcs that open an HTTP/2 stream from now on. */
 function watchStreams(t: TestContext): () => string[] {
@@ -72,8 +73,16 @@ test("a message that is too large for the server fails its call only", async (t)
   const streams = watchStreams(t);
   const changed = db.zmap().watch("key");
   const huge = Buffer.alloc(64 * 1024 * 1024);
-  const written = db.transact(async (tx) => tx.keys().set("key", huge), { retryMs: 0 });
-  await assert.rejects(written, /larger than max/);
+  const tooLarge = { code: "TOO_LARGE", message: /larger than max/ };
+  const write = t.mock.fn(async (tx: RemoteTransaction) => tx.keys().set("key", huge));
+  await assert.rejects(db.transact(write), tooLarge);
+  assert.equal(write.mock.callCount(), 1);
+  await db.transact(async (tx) => {
+    await assert.rejects(write(tx), tooLarge);
+    await tx.keys().set("key", "small");
+  });
+  await assert.rejects(db.keys.set("key", huge), tooLarge);
+  assert.equal(String(await db.keys.get("key")), "small");
   await db.zmap().set("key", "value");
   await changed;
   assert.deepEqual(streams(), ["Exchange"]);

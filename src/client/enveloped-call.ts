@@ -23,6 +23,12 @@ type SendContext = Parameters<ChannelCall["sendMessageWithContext"]>[0];
 /** The maximum message size. A larger message would make the server end the whole exchange. */
 const MESSAGE_BYTES_MAX = requestBytesMax - 1024;
 
+/** Returns an error message if the request is too large to send. */
+export function requestSizeProblem({ length }: Buffer): string | undefined {
+  if (length <= MESSAGE_BYTES_MAX) return undefined;
+  return `Request of ${length} bytes is larger than maximum size ${MESSAGE_BYTES_MAX}: split it`;
+}
+
 /** The exchange that a call belongs to. */
 export interface ParentExchange {
   readonly outbox: Pick<Outbox, "add">;
@@ -69,10 +75,8 @@ export class EnvelopedCall implements ChannelCall {
 
   sendMessageWithContext(context: SendContext, message: Buffer): void {
     if (this.#plain !== undefined) return this.#plain.sendMessageWithContext(context, message);
-    if (message.length > MESSAGE_BYTES_MAX) {
-      const details = `Message larger than max (${message.length} vs ${MESSAGE_BYTES_MAX})`;
-      this.cancelWithStatus(status.RESOURCE_EXHAUSTED, details);
-    }
+    const problem = requestSizeProblem(message);
+    if (problem !== undefined) this.cancelWithStatus(status.RESOURCE_EXHAUSTED, problem);
     const { callback } = context;
     if (this.#status !== undefined) return callback?.();
     this.#canRestart &&= this.#firstMessage === undefined;

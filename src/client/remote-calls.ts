@@ -264,7 +264,8 @@ export class RemoteCalls {
     return this.#openStream((client) => {
       return client.makeBidiStreamRequest(
         method.path,
-        method.requestSerialize,
+        (request: object) =>
+          Buffer.isBuffer(request) ? request : method.requestSerialize(request),
         method.responseDeserialize,
         withTrace(this.#metadata),
       );

@@ -18,6 +18,8 @@ import { encodeData } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
+import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
+import { requestSizeProblem } from "./enveloped-call.ts";
 import { encodePublish, eventValidationError, tracedMeta } from "./encode-publish.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { documentsInTransaction } from "./remote-documents.ts";
@@ -46,6 +48,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
   readonly #stream: ClientDuplexStream<object, object>;
   readonly #onAnswered: OnDeliveriesSettled;
   readonly #clock: Clock;
+  readonly #method = findRpcMethod("DataService", "Transact");
   readonly #waiting = new Fifo<Waiting>();
   #lost: CronosError | undefined;
 
@@ -101,13 +104,17 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
 
   /** Sends a request. Resolves with the value in the response, or rejects with its error. */
   async #request(request: Request): Promise<DataValueMessage> {
+    // An oversized request would end the stream, and be retried like a lost connection.
+    const bytes = this.#method.requestSerialize(request);
+    const problem = requestSizeProblem(bytes);
+    if (problem !== undefined) throw new CronosError("TOO_LARGE", problem);
     const answer = await new Promise<DataValueMessage>((resolve, reject) => {
       if (this.#lost !== undefined) {
         reject(this.#lost);
         return;
       }
       this.#waiting.push({ resolve, reject });
-      this.#stream.write(request);
+      this.#stream.write(bytes);
     });
     const { code, message, value } = answer.fields?.values ?? {};
     if (code === undefined) return value ?? {};

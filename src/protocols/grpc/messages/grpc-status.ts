@@ -141,6 +141,8 @@ function codeOf({ code, details }: StatusObject | ServiceError): ErrorCode {
   if (code === status.INTERNAL && details.includes("RST_STREAM")) return "UNAVAILABLE";
   // The server stopped before the call ended. A cancellation by the client has a different message.
   if (code === status.CANCELLED && details === "Call cancelled") return "UNAVAILABLE";
+  // gRPC has one status for overload and for an oversized message, which no retry can deliver.
+  if (code === status.RESOURCE_EXHAUSTED && details.includes("larger than max")) return "TOO_LARGE";
   return codeOfStatus[code] ?? "INTERNAL";
 }
 
