@@ -9,7 +9,7 @@
  *   --fuzz      the randomised tests (*.fuzz.test.ts), with a new seed
  *   --torture   crashes and simulations at length, with a new seed
  *   FILTER      a part of a path: `npm test -- log events` runs those files of all tiers
- *   --changed   only the parts of the long tier whose folders the last commits have changed
+ *   --changed   only the long tests of changed folders, and a share of the others
  *   --verbose   prints every test, and what the tests print
  *   --node      runs the tests on another Node
  *
@@ -19,7 +19,8 @@ import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { isMainModule, projectRoot } from "./source-tree.ts";
-import { headCommit, recentlyChanged } from "./testing/git-history.ts";
+import { findChanges, headCommit } from "./testing/git-history.ts";
+import { selectLongTests } from "./testing/long-selection.ts";
 import { groupFiles, selectFiles, suites, testFiles } from "./testing/plan.ts";
 import type { Suite } from "./testing/plan.ts";
 import { runProcess } from "./testing/run-process.ts";
@@ -28,7 +29,7 @@ import { chooseSeed } from "./testing/seed.ts";
 import { SharedBrokers } from "./testing/shared-brokers.ts";
 import { failuresOf, progressText, summaryText } from "./testing/summary.ts";
 
-/** A file that takes longer hangs. Torture has no such limit: its length is what is wanted. */
+/** A file that takes longer hangs. Torture tests are long on purpose, and have no limit. */
 const FILE_MS_MAX = 600_000;
 /** Each process holds several hundred megabytes, and some start a dozen servers. */
 const PROCESSES_MAX = 8;
@@ -117,8 +118,9 @@ async function runSuite(files: readonly string[], suite: Suite | undefined, run:
 
 function concurrencyOf(suite: Suite | undefined): number {
   if (suite === "torture") return 1;
-  // Tests of real servers wait for a third of their time.
-  const extra = suite === "integration" || suite === "long" ? 1 : 0;
+  // Tests of real servers wait for a third of their time. Many long tests start whole clusters,
+  // which need that time to renew their leases.
+  const extra = suite === "integration" ? 1 : 0;
   return Math.min(availableParallelism() + extra, PROCESSES_MAX);
 }
 
@@ -128,20 +130,30 @@ interface Run extends Request {
 }
 
 async function runRequest(run: Run): Promise<boolean> {
-  const changed = run.isChangedOnly ? recentlyChanged() : undefined;
   const chosen = (run.suites.length === 0 ? [undefined] : run.suites)
-    .map((suite) => ({ suite, files: selectFiles(testFiles(), { ...run, suite, changed }) }))
+    .map((suite) => ({ suite, files: filesOf(suite, run) }))
     .filter(({ files }) => files.length > 0);
   if (chosen.length === 0 && run.filters.length > 0) {
     throw new Error(`No test file matches ${JSON.stringify(run.filters)}`);
   }
-  if (chosen.length === 0) print("The last commits concern no part of the long tier\n");
   let hasPassed = true;
-  // All of them run, so that one look at the output is enough.
+  // A failed suite does not stop the others, so that one run reports every failure.
   for (const { suite, files } of chosen) {
     if (!run.signal.aborted && !(await runSuite(files, suite, run))) hasPassed = false;
   }
   return hasPassed;
+}
+
+function filesOf(suite: Suite | undefined, { filters, isChangedOnly }: Run): readonly string[] {
+  const all = selectFiles(testFiles(), { suite, filters });
+  if (!isChangedOnly) return all;
+  const seed = chooseSeed({ environment: process.env, isSearch: false, commit: headCommit });
+  const { files, deferred } = selectLongTests(all, findChanges(process.env["TEST_BASE"]), seed);
+  if (deferred.length > 0) {
+    print(`Not run, although their folders changed within a day:\n  ${deferred.join("\n  ")}\n`);
+    print("Set TEST_BASE to the last tested commit to run the tests of all changes since then.\n");
+  }
+  return files;
 }
 
 function print(text: string): void {

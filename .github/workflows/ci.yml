@@ -18,6 +18,11 @@ concurrency:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        # The two halves of `npm run test:long` together could exceed the time limit of a job.
+        suite: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["ci"]' || '["long", "torture"]') }}
     runs-on: ubuntu-latest
     # The tests take their servers from Debian, and kill processes that an init process must reap.
     container:
@@ -37,7 +42,9 @@ jobs:
           init-shell: none
       - run: bash .ci/run
         timeout-minutes: 90
+        env:
+          TEST_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
       - name: Long tier
-        if: ${{ !cancelled() && (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') }}
+        if: ${{ !cancelled() && matrix.suite != 'ci' }}
         # A new seed, because the commit may be the same as last night.
-        run: TEST_SEED=$((GITHUB_RUN_ID % 1000000000)) npm test -- --long
+        run: TEST_SEED=$((GITHUB_RUN_ID % 1000000000)) npm test -- --${{ matrix.suite }}

@@ -30,15 +30,3 @@ test("selectFiles() takes the quick tier by default, and a filter finds files of
   assert.deepEqual(selectFiles(files, { suite: "fuzz", filters: [] }), [fuzz]);
   assert.deepEqual(selectFiles(files, { suite: "torture", filters: [] }), [crash, torture]);
 });
-
-test("selectFiles() takes the parts of the long tier whose folders have changed", () => {
-  const after = (...changed: string[]) => {
-    return selectFiles(files, { suite: "long", filters: [], changed });
-  };
-  assert.deepEqual(after("README.md"), []);
-  assert.deepEqual(after("bench/tsbs.ts", "bench/results/redis.jsonl"), []);
-  for (const name of ["jobs.test", "jobs", "support/redis", "support/job-rivals"]) {
-    assert.deepEqual(after(`bench/${name}.ts`), ["bench/jobs.test.ts"], name);
-  }
-  assert.deepEqual(after("src/cluster/members.ts"), ["test/torture/b.test.ts"]);
-});

@@ -4,7 +4,7 @@
  * only on the list of files: a failure that needs its neighbours can be repeated.
  */
 import { filesUnder } from "../source-tree.ts";
-import { budgetSecondsOf, endToEnd, hasOwnProcess, isConcernedBy, tierOf } from "./tiers.ts";
+import { budgetSecondsOf, endToEnd, hasOwnProcess, tierOf } from "./tiers.ts";
 
 export const suites = ["quick", "integration", "long", "e2e", "unit", "fuzz", "torture"] as const;
 export type Suite = (typeof suites)[number];
@@ -13,12 +13,10 @@ export type Suite = (typeof suites)[number];
 const UNIT_FILES_PER_PROCESS = 120;
 
 export interface Selection {
-  /** Undefined: the quick tier, or all tiers if there are filters. */
+  /** If undefined, the quick tier is used, or all tiers if there are filters. */
   readonly suite: Suite | undefined;
-  /** Parts of paths. */
+  /** A file is selected if its path contains one of these strings. */
   readonly filters: readonly string[];
-  /** If given, only the parts of the long tier that these files concern. */
-  readonly changed?: readonly string[] | undefined;
 }
 
 const isInSuite: Readonly<Record<Suite, (file: string) => boolean>> = {
@@ -41,11 +39,10 @@ export function testFiles(): string[] {
 }
 
 export function selectFiles(files: readonly string[], selection: Selection): string[] {
-  const { filters, changed, suite = filters.length === 0 ? "quick" : undefined } = selection;
+  const { filters, suite = filters.length === 0 ? "quick" : undefined } = selection;
   return files
     .filter((file) => suite === undefined || isInSuite[suite](file))
-    .filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)))
-    .filter((file) => changed === undefined || isConcernedBy(file, changed));
+    .filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)));
 }
 
 /** The files of each process. The expensive ones come first, so that all cores finish together. */

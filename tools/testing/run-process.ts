@@ -15,9 +15,9 @@ export interface ProcessOptions {
   readonly environment: NodeJS.ProcessEnv;
   /** Options of Node, such as --test-name-pattern. */
   readonly nodeOptions?: readonly string[];
-  /** The path of another Node than this one. */
+  /** The path of the Node executable, if it is not the running one. */
   readonly node?: string | undefined;
-  /** A file that takes longer hangs. Undefined: no limit. */
+  /** A file that takes longer hangs. By default there is no limit. */
   readonly fileMsMax?: number | undefined;
   /** Ends the process, and what it has started. */
   readonly signal?: AbortSignal;
@@ -33,7 +33,7 @@ export interface ProcessResult {
   readonly files: readonly string[];
   readonly tests: readonly TestResult[];
   readonly times: readonly FileTime[];
-  /** Also contains the time for loading. */
+  /** The processor time of the process, including the loading of modules. */
   readonly cpuMs: number;
   readonly wallMs: number;
   /** The end of what its tests have printed. */
@@ -89,7 +89,7 @@ function killGroup({ pid }: ChildProcess): void {
   try {
     if (pid !== undefined) process.kill(-pid, "SIGKILL");
   } catch {
-    // Nothing of it is left.
+    // The whole group has already exited.
   }
 }
 

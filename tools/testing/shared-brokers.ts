@@ -24,7 +24,7 @@ export class SharedBrokers {
   readonly #waiting: Set<Group>;
   #started: Promise<{ readonly cluster: NatsCluster; readonly place: SharedNats }> | undefined;
 
-  /** `environment`: that of the tests, for its PATH and TMPDIR. */
+  /** The servers use the PATH and TMPDIR of `environment`. */
   constructor(groups: readonly Group[], environment: NodeJS.ProcessEnv) {
     this.#environment = environment;
     this.#waiting = new Set(groups.filter((group) => group.some(needsBrokers)));
@@ -45,7 +45,7 @@ export class SharedBrokers {
     }
   }
 
-  /** Harmless if the cluster does not run. */
+  /** Stops the cluster, if it is running. */
   async stop(): Promise<void> {
     await (await this.#started)?.cluster.stop();
   }

@@ -11,7 +11,7 @@ export function failuresOf(results: readonly ProcessResult[]): TestResult[] {
   return results.flatMap(({ tests }) => tests.filter(({ outcome }) => outcome === "failed"));
 }
 
-/** `isVerbose`: with a line for each test that passed, too. */
+/** Describes a finished process. Tests that passed are listed only if `isVerbose` is set. */
 export function progressText(result: ProcessResult, isVerbose: boolean): string {
   const { files, tests, wallMs, output } = result;
   const hasFailed = failuresOf([result]).length > 0;

@@ -4,7 +4,7 @@
  *
  *   quick        `npm test`; needs no other program
  *   integration  real servers, foreign clients, clusters, shards, the browser, installation
- *   long         `npm run test:long`; CI runs the parts whose folders have changed
+ *   long         `npm run test:long`; CI runs a part of it (long-selection.ts)
  */
 import { benchSources } from "./bench-sources.ts";
 
@@ -13,7 +13,7 @@ export type Tier = (typeof tiers)[number];
 
 type ByPath<T> = Readonly<Record<string, T>>;
 
-/** One for each protocol, kill -9, and old data. CI also runs them on the current Node. */
+/** End-to-end tests of each protocol, kill -9 and old data. CI repeats them on the current Node. */
 export const endToEnd: readonly string[] = [
   "test/clients/influx-node.test.ts",
   "test/crash/kill-events.test.ts",
@@ -28,37 +28,47 @@ export const endToEnd: readonly string[] = [
   "test/upgrade/upgrade.test.ts",
 ];
 
-/** The long tier besides bench/: each part, and the folders in which a change makes CI run it. */
+const cluster = ["src/cluster/", "src/log/jetstream/"];
+const shardedCluster = [...cluster, "src/sharding/", "src/server/"];
+const transactions = ["src/shard/", "src/sharding/", "src/engine/", "test/interruption/"];
+
+/** The parts of the long tier outside bench/, each with the folders whose changes trigger it. */
 export const longParts: ByPath<readonly string[]> = {
-  "src/cli/cluster/rebuild-cluster.test.ts": ["src/cli/cluster/", "src/cluster/"],
-  "src/cluster/broker-space.test.ts": ["src/cluster/"],
-  "test/console/pages.test.ts": ["console/", "test/console/"],
+  "src/cli/cluster/rebuild-cluster.test.ts": [...cluster, "src/cli/cluster/"],
+  "src/cluster/broker-space.test.ts": cluster,
+  "test/console/pages.test.ts": ["console/", "test/console/", "src/protocols/http/monitor/"],
   "test/contracts/nats-message-feed.test.ts": ["src/log/jetstream/"],
   "test/deploy/rehearsal.test.ts": ["deploy/", "test/deploy/"],
-  "test/interruption/long/": [],
-  "test/mongo/layouts/": ["test/support/force-layout.ts"],
-  "test/server/blocked-leader.test.ts": ["src/cluster/", "src/server/lease-thread.ts"],
-  "test/server/client-cluster.test.ts": ["src/client/", "src/cluster/"],
-  "test/server/detach-shards.test.ts": ["src/cluster/", "src/sharding/", "src/server/detach.ts"],
-  "test/server/direct-cluster.test.ts": ["src/client/owner-connections.ts"],
-  "test/server/emergencies.test.ts": ["src/cli/cluster/", "src/cluster/"],
-  "test/server/full-brokers.test.ts": ["src/cluster/", "src/log/jetstream/"],
-  "test/server/handovers.test.ts": ["src/protocols/served-socket.ts", "src/server/node-ports.ts"],
-  "test/server/into-cluster.test.ts": [
-    "src/cluster/",
-    "src/engine/open/enter-cluster.ts",
-    "src/engine/open/leave-cluster.ts",
+  "test/interruption/long/": transactions,
+  "test/interruption/long/grpc-": [...transactions, "src/protocols/grpc/", "src/client/"],
+  "test/interruption/long/http.test.ts": [...transactions, "src/protocols/http/"],
+  "test/interruption/long/mongo.test.ts": [...transactions, "src/protocols/mongo/"],
+  "test/interruption/long/resp.test.ts": [...transactions, "src/protocols/resp/"],
+  "test/mongo/layouts/": [
+    "src/engine/documents/",
+    "src/mql/divided/",
+    "src/protocols/mongo/",
+    "src/sharding/documents/",
+    "src/sharding/transactions/",
+    "test/mongo/",
+    "test/support/force-layout.ts",
   ],
-  "test/server/large-batch.test.ts": ["src/models/events/results/"],
-  "test/server/large-writes.test.ts": ["src/cluster/", "src/log/jetstream/"],
-  "test/server/replicas.test.ts": [
-    "src/cluster/replica-process.ts",
-    "src/server/processes/supervisor.ts",
-  ],
-  "test/server/stop-sharded-node.test.ts": ["src/cluster/", "src/server/processes/"],
-  "test/server/try-cluster.test.ts": ["deploy/nats.conf", "src/cli/cluster/"],
-  "test/torture/": ["src/cluster/", "src/log/jetstream/", "test/torture/"],
-  "test/torture/lost-machines.test.ts": ["src/cluster/stream-reconciler.ts"],
+  "test/server/blocked-leader.test.ts": [...cluster, "src/server/"],
+  "test/server/client-cluster.test.ts": [...cluster, "src/client/"],
+  "test/server/detach-shards.test.ts": shardedCluster,
+  "test/server/direct-cluster.test.ts": ["src/client/", "src/sharding/topics/"],
+  "test/server/emergencies.test.ts": [...cluster, "src/cli/cluster/"],
+  "test/server/full-brokers.test.ts": cluster,
+  "test/server/handovers.test.ts": [...cluster, "src/protocols/", "src/server/"],
+  "test/server/into-cluster.test.ts": [...cluster, "src/engine/open/"],
+  "test/server/large-batch.test.ts": ["src/jobs/", "src/models/events/results/"],
+  "test/server/large-writes.test.ts": cluster,
+  "test/server/replicas.test.ts": shardedCluster,
+  "test/server/stop-sharded-node.test.ts": [...cluster, "src/server/"],
+  "test/server/try-cluster.test.ts": ["deploy/", "src/cli/cluster/"],
+  "test/torture/": [...cluster, "test/torture/"],
+  "test/torture/resp-fuzz.test.ts": ["src/protocols/resp/"],
+  "test/torture/transactions-in-handovers.test.ts": [...shardedCluster, "test/torture/"],
 };
 
 export const tierByPath: ByPath<Tier> = {
@@ -182,10 +192,10 @@ export function budgetSecondsOf(file: string): number {
   return lookUp(budgetSecondsByPath, file) ?? defaultBudgetSeconds[tierOf(file)];
 }
 
-/** Whether the file is of a part of the long tier that one of these changed files concerns. */
-export function isConcernedBy(file: string, changed: readonly string[]): boolean {
-  const folders = file.startsWith("bench/") ? benchSources(file) : (lookUp(longParts, file) ?? []);
-  return changed.some((path) => folders.some((folder) => path.startsWith(folder)));
+/** Returns the folders and files whose changes trigger a long test. */
+export function watchedPaths(file: string): readonly string[] {
+  if (file.startsWith("bench/")) return benchSources(file);
+  return [file, ...(lookUp(longParts, file) ?? [])];
 }
 
 function lookUp<T>(table: ByPath<T>, file: string): T | undefined {
