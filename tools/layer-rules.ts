@@ -303,7 +303,6 @@ export const packageRules: readonly PackageRule[] = [
   { name: "protobufjs", layers: ["protocols"] },
   { name: "fastify", layers: ["protocols", "server"] },
   { name: "croner", layers: ["models"] },
-  { name: "re2js", layers: ["influxql"] },
   { name: "re2js", layers: ["influxql", "mql"] },
   { name: "luaparse", layers: ["lua"] },
   { name: "s2js", layers: ["mql"] },

@@ -193,7 +193,10 @@ test("only a few $rand and collation calls run between two pauses", () => {
     { $in: ["none", words] },
     { $max: words },
   ];
-  const onPause = () => void ([most, calls] = [Math.max(most, calls), 0]);
+  const onPause = () => {
+    most = Math.max(most, calls);
+    calls = 0;
+  };
   for (const a of expressions) {
     const stages = [{ $limit: 1 }, { $project: { a } }];
     assert.equal(withPauses(undefined, () => run(stages, context, onPause)).results.length, 1);

@@ -9,7 +9,8 @@ const program = `
   const count = () => fs.readdirSync("/dev/fd").length;
   await (await open("first")).close();
   for (const free of [0, 1, 2, 3, 4, 5, 6, 7, 8, 50]) {
-    const [before, held] = [count(), []];
+    const before = count();
+    const held = [];
     try { for (;;) held.push(fs.openSync("/dev/null")); } catch {}
     for (const descriptor of held.splice(0, free)) fs.closeSync(descriptor);
     const result = await open("db").then((db) => db.close(), (e) => e.code + " " + e.message);

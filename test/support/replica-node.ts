@@ -115,6 +115,9 @@ function follower(all: SimulatedShards, own: number): Pick<Copy, "engine" | "cat
   });
   return {
     engine,
-    catchUp: () => void ([state, rows.index] = [shard.snapshot(), shard.durableIndex]),
+    catchUp: () => {
+      state = shard.snapshot();
+      rows.index = shard.durableIndex;
+    },
   };
 }

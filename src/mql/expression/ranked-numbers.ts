@@ -55,7 +55,10 @@ function numberAt(all: readonly Float64Array[], wanted: number): number {
     const upTo = runs.map((run) => partitionPoint(run, (number) => number <= pivot));
     if (rank < sum(below)) runs = runs.map((run, at) => run.subarray(0, below[at]));
     else if (rank < sum(upTo)) return pivot;
-    else [runs, rank] = [runs.map((run, at) => run.subarray(upTo[at])), rank - sum(upTo)];
+    else {
+      runs = runs.map((run, at) => run.subarray(upTo[at]));
+      rank -= sum(upTo);
+    }
   }
 }
 

@@ -65,11 +65,10 @@ async function follow(
       run.screen.paint([headOf(run, last, fault), ...bodyOf(run, last, before)]);
       await sleep(everyMs, undefined, { signal });
       try {
-        [before, last, fault] = [
-          last,
-          await takeSample(new CommandContext(run.session, signal), topic),
-          undefined,
-        ];
+        const sample = await takeSample(new CommandContext(run.session, signal), topic);
+        before = last;
+        last = sample;
+        fault = undefined;
       } catch (error) {
         if (!isServerUnavailable(error)) throw error;
         fault = error.message;

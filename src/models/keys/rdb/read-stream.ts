@@ -48,7 +48,8 @@ export function* readStream(input: RdbInput, type: number): RdbReader<void, Stre
   let entriesAdded = length;
   if (type >= rdbTypes.stream) {
     yield* readId(input);
-    [maxDeletedId, entriesAdded] = [yield* readId(input), yield* input.length()];
+    maxDeletedId = yield* readId(input);
+    entriesAdded = yield* input.length();
   }
   if (length !== count || lastId < highest || entriesAdded < count || entriesAdded > 2 ** 63) {
     throw invalidDumpError("the counters of a stream do not match its entries");
