@@ -43,6 +43,11 @@ test("$zip transposes arrays", () => {
   checkExpressionCases([
     ['{"$zip": {"inputs": [["a"], ["b"], ["c"]]}}', "{}", '[["a", "b", "c"]]'],
     ['{"$zip": {"inputs": [[1, 2], [3]]}}', "{}", "[[1, 3]]"],
+    [
+      '{"$zip": {"inputs": [[null], [1, 2]], "useLongestLength": true, "defaults": [8, 9]}}',
+      "{}",
+      "[[null, 1], [8, 2]]",
+    ],
     ['{"$zip": {"inputs": [[1], [2, 3]], "useLongestLength": true}}', "{}", "[[1, 2], [null, 3]]"],
     [
       '{"$zip": {"inputs": [[1], [2, 3]], "useLongestLength": true, "defaults": ["x", "y"]}}',

@@ -129,7 +129,9 @@ function compileZip(argument: BsonValue, call: OperatorCall): Expression {
     scope.work.count(length);
     const rows: BsonValue[] = [];
     const visit = (at: number): void => {
-      rows.push(columns.map((column, index) => column[at] ?? others[index] ?? null));
+      rows.push(
+        columns.map((column, index) => (at < column.length ? column[at] : others[index]) ?? null),
+      );
       countWork(columns.length);
       trackRetainedBytes(ROW_BYTES + 8 * columns.length);
     };
