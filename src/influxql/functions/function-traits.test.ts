@@ -29,6 +29,8 @@ test("every function in the table can be used, and no other", async () => {
     assert.doesNotMatch(lines.join("\n"), /error|undefined function/i, query);
     assert.ok(lines.length > 0, query);
   }
-  const lines = await runQuery("SELECT bucket_start(v, 1) FROM m", context);
-  assert.match(lines.join("\n"), /undefined function bucket_start\(\)/);
+  for (const name of ["bucket_start", "__proto__", "constructor"]) {
+    const lines = await runQuery(`SELECT ${name}(v, 1) FROM m`, context);
+    assert.ok(lines.join().includes(`undefined function ${name}()`), name);
+  }
 });

@@ -26,7 +26,7 @@ export interface CallState {
 export function checkCall(call: Call, state: CallState, allowsWildcard: boolean): void {
   state.calls.push(call);
   const { name } = call;
-  const checker = checkers[name];
+  const checker = Object.hasOwn(checkers, name) ? checkers[name] : undefined;
   if (checker !== undefined) checker(call, state, allowsWildcard);
   else if (isIndicator(name)) checkIndicator(call, state, allowsWildcard);
   else checkSimple(call, state, allowsWildcard);
