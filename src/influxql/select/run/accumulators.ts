@@ -164,9 +164,17 @@ function sumFloats({ column, from, to }: PointSpan): number {
 
 function sumInts(span: PointSpan): Int {
   const { column, from, to } = span;
-  if (column.values instanceof Float64Array) {
-    const sum = sumFloats(span);
-    if (Number.isSafeInteger(sum)) return sum;
+  const { values, present } = column;
+  if (values instanceof Float64Array) {
+    let sum = 0;
+    let magnitude = 0;
+    for (let i = from; i < to; i++) {
+      const value = present === undefined || present[i] === 1 ? (values[i] ?? 0) : 0;
+      sum += value;
+      magnitude += Math.abs(value);
+    }
+    // A small total is not enough: a partial sum may have been rounded.
+    if (Number.isSafeInteger(magnitude)) return sum;
   }
   let exact: Int = 0;
   for (let i = from; i < to; i++) {
