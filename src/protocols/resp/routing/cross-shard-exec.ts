@@ -62,7 +62,10 @@ export class CrossShardExec {
   needsSteps = false;
   /** Whether the queue has scripts or event changes, which may turn out to need more shards. */
   mayNeedOthers = false;
-  /** Whether document commands must run in the transaction, because they may need other shards. */
+  /**
+   * Whether document commands must run in the transaction rather than at commit, because they may
+   * need other shards, or a later script may use their documents.
+   */
   readonly #usesBuckets: boolean;
   readonly #parts: RoutingContext;
   readonly #commands: readonly CountedCommand[];
@@ -74,8 +77,9 @@ export class CrossShardExec {
     this.#commands = commands;
     this.plan = new LockPlan(coordinator);
     this.#predicted = coordinator.isOpen ? new Map() : predictNamespaces(parts, commands);
-    this.#usesBuckets = this.needsSteps = commands.some((command) => parts.needsBuckets(command));
-    if (this.#usesBuckets) this.plan.addBuckets();
+    this.needsSteps = commands.some((command) => parts.needsBuckets(command));
+    this.#usesBuckets = this.needsSteps || hasDocumentsBeforeScript(commands);
+    if (this.needsSteps) this.plan.addBuckets();
     let name = client.session.namespaceName;
     // The id is undefined if the namespace does not exist, in which case its commands fail.
     let id = coordinator.namespaceIdOf(name);
@@ -114,6 +118,8 @@ export class CrossShardExec {
   /** Runs the queue and writes the reply. Rejects if it was rolled back or the commit fails. */
   async run(reply: ReplyWriter, watches: Pick<Watches, "areLost">): Promise<void> {
     const { client, forwarder, found } = this.#parts;
+    // Not in the constructor: a queue that stays on one shard runs there in order anyway.
+    if (this.#usesBuckets) this.plan.addBuckets();
     if (found !== undefined && this.#usesBuckets) found.usesBuckets = found.usesMeta = true;
     const { namespaceName, context } = client.session;
     this.#parts.changesTree =
@@ -329,6 +335,11 @@ export class CrossShardExec {
     if (id === undefined) this.plan.addShard(this.#parts.links.own);
     else this.plan.addEntries(id, mapEntriesOf(command));
   }
+}
+
+function hasDocumentsBeforeScript(commands: readonly CountedCommand[]): boolean {
+  const first = commands.findIndex(({ spec }) => spec.group === "document");
+  return first >= 0 && first < commands.findLastIndex(({ spec }) => spec.group === "scripting");
 }
 
 /** Prevents an unhandled rejection. The error surfaces later, when all replies are awaited. */

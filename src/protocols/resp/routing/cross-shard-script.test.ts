@@ -81,3 +81,18 @@ test("scripts over shards that change the same document all succeed", async (t) 
   await all.until(Promise.all(scripts));
   assert.match(String(await all.until(first.call("BUCKET.QUERY b {}"))), /"n": ?16/);
 });
+
+test("a MULTI runs document commands and scripts in their order, on any shards", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const insert = ["BUCKET.INSERT", "b", "DOCS", '{"_id":1}'];
+  const count = ["BUCKET.COUNT", "b", "{}"];
+  const remove = ["EVAL", "redis.call('BUCKET.DELETE', 'b', '{}') return 7", "0"];
+  for (const entry of [0, 1]) {
+    for (const key of ["a", "b", "c"]) {
+      const queue = [`SET ${key} 1`, insert, count, remove, count];
+      const replies = await all.connect(entry).pipeline("MULTI", ...queue, "EXEC", count);
+      assert.match(String(replies.at(-2)), /\b1\W+7\W+0\W*$/, key);
+      assert.equal(replies.at(-1), "0");
+    }
+  }
+});
