@@ -60,3 +60,15 @@ test("a write that is interrupted while it looks for its document writes nothing
   await assert.rejects(db.all.until(Promise.resolve(deleted)), /interrupted/);
   assert.deepEqual(await db.find("b"), keyedDocuments(9));
 });
+
+test("an update that fails on one shard says whether others have applied it", async (t) => {
+  const db = await BucketShards.divided(t, 30);
+  const bucket = db.all.engine(0).bucket("b");
+  await db.run({ insert: "b", documents: [{ _id: 99, k: 1, sum: "text" }] });
+  const increment = (filter = {}) => db.all.until(bucket.updateMany(filter, { $inc: { sum: 1 } }));
+  for (const key of ["_id", "k"]) {
+    await db.move("b", key);
+    await assert.rejects(increment(), /\$inc.*applied only in part/);
+    await assert.rejects(increment({ sum: "text" }), /\$inc(?!.*in part)/);
+  }
+});

@@ -8,6 +8,7 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { documentIdOf } from "../../engine/documents/buckets.ts";
+import { finishSteppedWrite } from "../../engine/documents/committed-in-steps.ts";
 import { firstDocument } from "../../engine/documents/document-cursor.ts";
 import type {
   DeleteRequest,
@@ -25,7 +26,7 @@ import type { DividedReads } from "./divided-reads.ts";
 import { transactWithRetries } from "./document-transactions.ts";
 import type { DocumentResultOf } from "./documents-host.ts";
 import type { KeyChangeResult } from "./key-change.ts";
-import { IdListWrite } from "./listed-writes.ts";
+import { hasChangedDocuments, IdListWrite } from "./listed-writes.ts";
 import type { BucketPartCall } from "./part-call.ts";
 import { needsSnapshots } from "./snapshot-reads.ts";
 
@@ -237,11 +238,17 @@ export class DividedWrites {
   ) {
     const routes = this.#routes;
     if (needsSnapshots(routes, target)) {
-      return new IdListWrite(routes, target, { shards, call }).run();
+      const write = new IdListWrite(routes, target, { shards, call });
+      return finishSteppedWrite(target.context, write.run(), () => write.hasChangedDocuments);
     }
-    return routes.writeToParts(target, () =>
-      shards.map((shard) => routes.send(target, shard, call)),
-    );
+    let hasChanged = false;
+    const writeOn = async (shard: number): Promise<DocumentResultOf<Name>> => {
+      const result = await routes.send(target, shard, call);
+      hasChanged ||= hasChangedDocuments(result);
+      return result;
+    };
+    const writes = routes.writeToParts(target, () => shards.map(writeOn));
+    return finishSteppedWrite(target.context, writes, () => hasChanged);
   }
 
   #shardsOf(target: BucketTarget, request: SingleWriteRequest): readonly number[] {

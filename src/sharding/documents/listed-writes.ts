@@ -70,6 +70,10 @@ export class IdListWrite<Name extends "update" | "delete"> {
     });
   }
 
+  get hasChangedDocuments(): boolean {
+    return this.#results.some(hasChangedDocuments);
+  }
+
   /** Returns the ids of the matches on each shard. The snapshots end before anything is written. */
   async #list(query: Omit<FindRequest, "bucket">): Promise<IdList[][]> {
     const bucket = this.#target.bucket.name;
@@ -118,6 +122,10 @@ export class IdListWrite<Name extends "update" | "delete"> {
     if (left <= 0) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
     return Math.ceil(left);
   }
+}
+
+export function hasChangedDocuments(result: DocumentResultOf<"update" | "delete">): boolean {
+  return ("modified" in result ? result.modified : result.deletedIds.length) > 0;
 }
 
 async function idListsOf(cursor: DocumentCursor): Promise<IdList[]> {
