@@ -100,6 +100,8 @@ export function unknownToAborted(error: unknown): unknown {
   return isOutcomeUnknown(error) ? abortedError(reasonProcessDown) : error;
 }
 
+/** A statement that finds its transaction ended cannot tell which of these happened. */
+export const reasonEnded = "it was aborted, or its client or one of its shards has disconnected";
 export const reasonProcessDown = "a process of the database has ended or does not answer";
 export const reasonSlotsMoved = "slots were reassigned to other shards";
 export const reasonNamespacesChanged = "namespaces were changed meanwhile";

@@ -17,7 +17,7 @@ import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
-import { reasonProcessDown, reasonTopicsChanged, abortedError } from "../links/local-shard.ts";
+import { reasonEnded, reasonTopicsChanged, abortedError } from "../links/local-shard.ts";
 import type { Branch } from "../transactions/branch.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
 import { TrialRunner } from "../transactions/prepared-writes.ts";
@@ -125,7 +125,7 @@ export class PreparedEvents {
     const branch = this.#parts.host.branches.find(from, client);
     const transaction = branch?.session.transaction;
     const id = branch?.transactionId;
-    if (!branch || !transaction || id === undefined) throw abortedError(reasonProcessDown);
+    if (!branch || !transaction || id === undefined) throw abortedError(reasonEnded);
     return { branch, transaction, id };
   }
 

@@ -32,6 +32,7 @@ import {
   abortToNotRun,
   reasonTopicsChanged,
   abortedError,
+  reasonEnded,
 } from "../links/local-shard.ts";
 import type { CommitResult } from "../transactions/branch-messages.ts";
 import type { Coordinator } from "../transactions/coordinator.ts";
@@ -316,7 +317,7 @@ export class RoutedChanges implements DeferredChanges {
   }
 
   #checkOpen(): void {
-    if (this.#coordinator.deferred !== this) throw abortedError("its client has disconnected");
+    if (this.#coordinator.deferred !== this) throw abortedError(reasonEnded);
   }
 
   #fail(error: unknown = abortedError(reasonTopicsChanged)): never {

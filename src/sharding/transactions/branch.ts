@@ -27,7 +27,7 @@ import type { RowClaim } from "./held-rows.ts";
 import { lockCovers } from "./key-locks.ts";
 import type { KeyLock, LockRequest } from "./key-locks.ts";
 import { lockFootprintOf, stampClaims } from "./lock-names.ts";
-import { reasonProcessDown, abortedError, withoutQuotas } from "../links/local-shard.ts";
+import { reasonEnded, abortedError, withoutQuotas } from "../links/local-shard.ts";
 import type { PreparedTransactions } from "./prepared.ts";
 import { allDocumentRows, RowFootprint } from "./row-footprint.ts";
 
@@ -413,5 +413,5 @@ export class Branch {
 }
 
 function ended(): Error {
-  return abortedError(reasonProcessDown);
+  return abortedError(reasonEnded);
 }

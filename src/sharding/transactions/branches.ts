@@ -18,7 +18,7 @@ import { keyOperations } from "./key-operations.ts";
 import type { KeyOperation } from "./key-operations.ts";
 import {
   reasonNamespacesChanged,
-  reasonProcessDown,
+  reasonEnded,
   reasonSlotsMoved,
   abortedError,
 } from "../links/local-shard.ts";
@@ -105,7 +105,7 @@ export class Branches {
       close: (from, client) => this.#close(from, client),
       enlist: (...[, { process, client, id }, shard, isWrite]) => {
         const enlist = this.find(process, client)?.onEnlist;
-        if (enlist === undefined) throw abortedError("its client has disconnected");
+        if (enlist === undefined) throw abortedError(reasonEnded);
         enlist(id, shard, isWrite);
       },
       moved: (_from, id) =>
@@ -159,7 +159,7 @@ export class Branches {
   /** Returns this shard's part of a transaction. Throws CONFLICT if the transaction has ended. */
   transactionAt({ id }: BranchAddress): InteractiveTransaction {
     const transaction = this.#host.open.get(id)?.session.transaction;
-    if (transaction === undefined) throw abortedError(reasonProcessDown);
+    if (transaction === undefined) throw abortedError(reasonEnded);
     return transaction;
   }
 
@@ -198,7 +198,7 @@ async function operate(
 }
 
 function assume({ session }: Branch, namespaces: readonly AssumedNamespace[]): void {
-  if (session.transaction === undefined) throw abortedError(reasonProcessDown);
+  if (session.transaction === undefined) throw abortedError(reasonEnded);
   session.transaction.atCommit((tx) => {
     const isTrue = namespaces.every(({ name, id }) => assumedNamespaceIn(tx, name).id === id);
     if (!isTrue) throw abortedError(reasonNamespacesChanged);

@@ -34,6 +34,7 @@ import {
   abortToNotRun,
   reasonSlotsMoved,
   abortedError,
+  reasonEnded,
 } from "../links/local-shard.ts";
 import type { LocalShard } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
@@ -102,7 +103,7 @@ export class Coordinator implements TransactionControl {
     this.branch = host.branches.of(host.links.own, this.client, session);
     this.#reached.add(host.links.own);
     this.branch.onEnlist = (id, shard, isWrite) => {
-      if (this.#open?.id !== id) throw abortedError("its client has disconnected");
+      if (this.#open?.id !== id) throw abortedError(reasonEnded);
       this.use(shard, isWrite);
     };
   }
@@ -141,7 +142,7 @@ export class Coordinator implements TransactionControl {
   }
 
   defer(changes: DeferredChanges): void {
-    if (this.#open === undefined) throw abortedError("its client has disconnected");
+    if (this.#open === undefined) throw abortedError(reasonEnded);
     this.#open.deferred = changes;
   }
 
@@ -172,7 +173,7 @@ export class Coordinator implements TransactionControl {
    * to the branch.
    */
   reach(shard: number): void {
-    if (this.#isClosed) throw abortedError("its client has disconnected");
+    if (this.#isClosed) throw abortedError(reasonEnded);
     this.#reached.add(shard);
   }
 
@@ -350,7 +351,7 @@ export class Coordinator implements TransactionControl {
 
   async #end(token: Key | undefined): Promise<CommitResult> {
     const open = this.#open;
-    if (open === undefined) throw abortedError("its client has disconnected");
+    if (open === undefined) throw abortedError(reasonEnded);
     try {
       const { own } = this.#host.links;
       const { transaction } = this.branch.session;

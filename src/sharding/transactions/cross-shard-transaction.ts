@@ -24,7 +24,7 @@ import { isInternalError } from "../../shard/operation.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { BeginRequest, ClaimedStamp, CommitResult } from "./branch-messages.ts";
 import type { BranchCalls, Branches } from "./branches.ts";
-import { unknownToAborted, abortedError } from "../links/local-shard.ts";
+import { unknownToAborted, abortedError, reasonEnded } from "../links/local-shard.ts";
 import type { LocalShard } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
@@ -216,7 +216,7 @@ export class CrossShardTransaction {
       if (!needsNoWait && !(await this.#holdsLocks(shard, prepared))) break;
     }
     await allSettledOrThrow(prepares);
-    if (this.#isAbandoned) throw abortedError("its client has disconnected");
+    if (this.#isAbandoned) throw abortedError(reasonEnded);
     if (!this.isIntact(decider)) throw abortedError(`shard ${decider} was not running`);
     assert(preparedCount === shards.length, "All shards must be prepared before the decision");
     return stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim)[0];

@@ -12,7 +12,7 @@ import { getStrings, setString } from "../../models/keys/strings.ts";
 import { keysScope } from "../../engine/keys/keys-scope.ts";
 import { zmapScope } from "../../engine/keys/zmap-scope.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import { reasonProcessDown, abortedError } from "../links/local-shard.ts";
+import { reasonEnded, abortedError } from "../links/local-shard.ts";
 import { readRows, writeRows } from "./key-rows.ts";
 import type { RowReply, RowRequest, RowWrite } from "./key-rows.ts";
 
@@ -85,7 +85,7 @@ export const keyOperations = {
 } as const;
 
 function transactionOf({ transaction }: Session) {
-  if (transaction === undefined) throw abortedError(reasonProcessDown);
+  if (transaction === undefined) throw abortedError(reasonEnded);
   return transaction;
 }
 

@@ -18,6 +18,7 @@ import {
   unknownToAborted,
   abortToNotRun,
   abortedError,
+  reasonEnded,
 } from "../../../sharding/links/local-shard.ts";
 import { LockPlan } from "../../../sharding/keys/several-keys.ts";
 import { checkAccess } from "../access.ts";
@@ -271,7 +272,7 @@ export class CrossShardExec {
     const { client, coordinator, forwarder } = this.#parts;
     const [current] = foreseen;
     await coordinator.assume(foreseen);
-    if (!coordinator.isOpen) throw abortedError("its client has disconnected");
+    if (!coordinator.isOpen) throw abortedError(reasonEnded);
     client.session.enterNamespace(current.name);
     client.session.assumed = current;
     forwarder.context++;
