@@ -32,6 +32,12 @@ test("awaitAllWrites() reports a refusal only if every write was refused", async
   assert.deepEqual(await awaitAllWrites([1, Promise.resolve(2)]), [1, 2]);
   await assert.rejects(awaitAllWrites([refused(), refused()]), wasNotRun);
   await assert.rejects(awaitAllWrites([refused(), 2]), isPartlyApplied);
+  const invalid = (details = {}) =>
+    Promise.reject(new CronosError("INVALID_ARGUMENT", "Not a number", { details }));
+  await assert.rejects(
+    awaitAllWrites([invalid(), invalid({ isPartlyApplied: true })]),
+    isPartlyApplied,
+  );
   const lost = Promise.reject(unknownOutcomeError("Reply was lost"));
   await assert.rejects(awaitAllWrites([refused(), lost]), /Reply was lost/);
 });

@@ -77,7 +77,10 @@ export async function awaitAllWrites<T>(writes: readonly T[]): Promise<Awaited<T
   const results = await Promise.allSettled(writes);
   const errors = results.flatMap((each): unknown[] => ("reason" in each ? [each.reason] : []));
   if (errors.length === 0) return Promise.all(writes);
-  const error = errors.find((each) => outcomeOfFailedCall(each) === "unknown") ?? errors[0];
+  const error =
+    errors.find((each) => outcomeOfFailedCall(each) === "unknown") ??
+    errors.find(isPartlyApplied) ??
+    errors[0];
   const hasApplied = errors.length < writes.length || errors.some(isPartlyApplied);
   throw hasApplied ? partlyAppliedError(error) : error;
 }
