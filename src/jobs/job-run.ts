@@ -32,8 +32,8 @@ export class JobRun implements Run {
   }
 
   /**
-   * Whether no retry follows a failure. This is computed from the policy, because the event may
-   * have been delivered before the worker stored the policy.
+   * Whether no retry follows a failure. This is computed from the job's retry policy, because the
+   * event may have been delivered before the worker stored that policy with the topic.
    */
   get isLastAttempt(): boolean {
     const own = parseRetryPolicy(this.event.meta[RETRY_TAG]);

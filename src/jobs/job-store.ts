@@ -18,7 +18,10 @@ export interface JobStore {
    */
   data(): Pick<Namespace, "events" | "bucket">;
   transact<T>(run: (writer: JobTransaction, tx: RemoteTransaction) => Promise<T>): Promise<T>;
-  /** Runs a transaction of the cheapest kind that the database supports. */
+  /**
+   * Runs a synchronous transaction where possible, because it is cheaper, and an asynchronous one
+   * otherwise.
+   */
   write<T>(run: (writer: JobTransaction) => Awaitable<T>): Promise<T>;
   /** The callbacks to run when the database begins to close. */
   readonly onClosing: Set<() => void>;

@@ -77,8 +77,8 @@ function planOf<In>(
   const encode = (result: unknown) => resultToJson(resultField, result);
   return {
     options: { ...work.options, topic, storeResults: true },
-    // The policy is stored with the topic, so it also covers schedules and producers in other
-    // languages.
+    // Store the failure policy with the topic, so that it also covers schedules and producers in
+    // other languages.
     prepare: async () => {
       if (retry === undefined && deadLetterTopic === undefined) return;
       await store.data().events.setFailurePolicy(topic, { retry, deadLetterTopic });

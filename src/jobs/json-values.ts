@@ -26,7 +26,7 @@ export function toJson(field: string, value: unknown, bytesMax: number): string 
     const text = `${field} cannot be stored as JSON: ${formatErrorSummary(cause)}`;
     throw new CronosError("INVALID_ARGUMENT", text, { cause });
   }
-  // Maps, sets and promises would silently become "{}".
+  // Reject maps, sets and promises, which would silently become "{}".
   const isLost = json === "{}" && (types.isMap(value) || types.isSet(value) || isThenable(value));
   if (json === undefined || isLost) throw invalidArgument(field, value, "a JSON value");
   checkTextSize(field, json, bytesMax);

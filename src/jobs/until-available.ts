@@ -5,7 +5,10 @@ import { sleep } from "../ports/sleep.ts";
 
 const PAUSE_MS = 250;
 
-/** Pauses use the real clock, because a simulated clock would not advance while the call waits. */
+/**
+ * The delays between retries use the real clock, because a simulated clock would not advance while
+ * the call waits.
+ */
 const realClock = new RealClock();
 
 export async function retryUntilAvailable<T>(

@@ -51,7 +51,8 @@ export function withJobs(
       });
     },
     write: async (run) => {
-      // A nested call must fail in an embedded database as it does over the network.
+      // Inside an asynchronous transaction, avoid the synchronous path, so that a nested
+      // transaction fails in an embedded database as it does over the network.
       const sync = isInAsyncTransaction() ? undefined : core.sync;
       const place = { clock, namespace, isSync: sync !== undefined };
       if (sync !== undefined) return sync((tx) => run(writerOf(tx, place)));
@@ -84,8 +85,8 @@ function transactWithJobs(
     sync: sync && ((operation) => sync((tx) => operation(extend(tx, storeOf) as TransactionScope))),
     async: (operation, options) => {
       return async(async (tx) => {
-        // A job or workflow call makes several database calls, which must all finish before the
-        // commit.
+        // Track the job and workflow calls, because each makes several database calls that must all
+        // finish before the commit.
         const calls = new AwaitedCalls();
         const result = await operation(extend(tx, storeOf, calls) as RemoteTransaction);
         await calls.allDone();

@@ -28,7 +28,7 @@ export function splitEventBatch(
   let start = 0;
   let bytes = 0;
   for (let at = 0; at < events.length; at++) {
-    // Invalid items are rejected later.
+    // Tolerate invalid items here, because publishing validates and rejects them later.
     const payload = events[at]?.payload;
     if (typeof payload === "string" || isBytes(payload)) bytes += payload.length;
     if (bytes < PART_BYTES && at - start < PART_EVENTS - 1) continue;

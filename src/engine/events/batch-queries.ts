@@ -1,4 +1,7 @@
-/** Reads job batches. A batch is visible to users who may read the topic of its join event. */
+/**
+ * Reads job batches. A batch is visible to users who may read the topic of its join event, which is
+ * the event that runs after all of the batch's children.
+ */
 import { CronosError } from "../../base/errors.ts";
 import { invalidArgument } from "../../base/invalid-argument.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
@@ -37,7 +40,8 @@ export function batchChildren(view: BatchView, query: BatchChildrenQuery): Page<
   const room = new PageByteBudget();
   const items: BatchChild[] = [];
   for (const child of readChildren(view.rows, batch, Number(after))) {
-    // Omitting the child would make the join handler compute a wrong total.
+    // Refuse the listing if the user may not read a child's topic. Silently omitting the child
+    // would make the handler that combines the children's results compute a wrong total.
     if (view.isVisible?.(child.topic) === false) {
       const text = `Batch ${id} has children in a topic that the user may not read`;
       throw new CronosError("PERMISSION_DENIED", text);

@@ -64,7 +64,8 @@ export class BindingMember {
   }
 
   /**
-   * Settles a delivery. Errors are only logged, because the event is redelivered after its timeout.
+   * Acknowledges or rejects a delivery. Errors are only logged, because the event is redelivered
+   * after its timeout.
    */
   settle(delivery: Delivery, outcome: DeliveryOutcome): void {
     const { model, warn } = this.#options;

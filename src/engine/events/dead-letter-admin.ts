@@ -64,7 +64,8 @@ export class DeadLetterAdmin {
   }
 
   /**
-   * Applies the change in bounded transactions to all selected dead letters, and returns the count.
+   * Redrives or purges all selected dead letters in transactions of bounded size, and returns their
+   * number.
    */
   async #change(
     selector: WithTopicRef<DeadLetterSelector>,

@@ -40,7 +40,10 @@ export class DuplicatePredictor {
   }
 }
 
-/** Throws at COMMIT if the prediction sent to the client turned out to be wrong. */
+/**
+ * Throws at COMMIT if the earlier reply to EVENT.PUBLISH was wrong about whether the id is a
+ * duplicate.
+ */
 export function checkDuplicatePrediction(
   expected: DuplicatePrediction,
   isDuplicate: boolean,

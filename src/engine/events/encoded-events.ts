@@ -48,7 +48,9 @@ export interface EncodedSubscriber {
    * topic was deleted, or the database is shutting down.
    */
   ended(reason: string, how?: { readonly isPassing: boolean }): void;
-  /** See Subscriber for moved() and dropped(). */
+  /**
+   * Called when the topic moves to another shard. See Subscriber, which also describes dropped().
+   */
   moved?(member: MovedMember): void;
   dropped?(delivery: EncodedDelivery): void;
   /**
@@ -62,7 +64,10 @@ export interface EncodedSubscription {
   readonly subscriptionId: string;
   /** A warning for the client, set if the topic name looks like a typo. */
   readonly warning?: string;
-  /** The ids of the deliveries that this subscription took over from its predecessor. */
+  /**
+   * The ids of the deliveries that this subscription took over from an earlier one with the same
+   * id.
+   */
   readonly heldIds?: readonly string[];
   /**
    * Acknowledges a delivery. Once durable, resolves to the group's committed offset in its
@@ -89,7 +94,7 @@ export interface EncodedSubscription {
   brokeOn(deliveryId: string, error: string): Promise<void>;
   /**
    * Ends the subscription without failing any delivery. Handlers keep their deliveries and can
-   * still settle them by id.
+   * still acknowledge or reject them by id.
    */
   release(): Promise<void>;
   /** Returns unstarted deliveries to the queue. See Dispatcher.requeueUnsent(). */
@@ -125,7 +130,10 @@ export interface EncodedSubscribeOptions extends SubscribeOptions {
    * under the same subscriptionId.
    */
   readonly heldIds?: readonly string[];
-  /** See SubscribeRequest for `moved` and `privateGroup`. */
+  /**
+   * The consumer's previous state, if its topic has moved to this shard. See SubscribeRequest,
+   * which also describes `privateGroup`.
+   */
   readonly moved?: MovedMember | undefined;
   readonly privateGroup?: { readonly name: string; readonly id: number } | undefined;
 }
@@ -199,8 +207,9 @@ export interface EncodedEventsApi extends Partial<GuardedEventsApi> {
   /** Like EventsApi.replay(), but yields encoded events. */
   replayEncoded(options: ReplayOptions): AsyncIterable<EncodedEvent>;
   /**
-   * Settles a delivery by its id from any connection, since gRPC's Ack is a separate stream.
-   * Rejects with NOT_FOUND if the id is unknown, or the event was already settled or rescheduled.
+   * Acknowledges or rejects a delivery by its id from any connection, since gRPC's Ack is a
+   * separate stream. Fails with NOT_FOUND if the id is unknown, or the event already has an outcome
+   * or was rescheduled.
    */
   settleEncoded(deliveryId: string, outcome: EncodedOutcome): Promise<number>;
   /**

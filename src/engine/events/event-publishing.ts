@@ -37,7 +37,7 @@ import { receiptOf, receiptsOf } from "./publish-receipt.ts";
 
 const noErrors: BatchReceipt["errors"] = [];
 
-/** The outcome of publishing a list. */
+/** The outcome of publishing the events of an EventList. */
 interface Published {
   readonly outcome: PublishOutcome;
   /** The previous states of the replaced events. It is set only with the `replace` option. */
@@ -154,7 +154,8 @@ export class EventPublishing {
       if (room !== undefined) await room;
       if (hasFailed) break;
       const receipt = publish(part);
-      // The error is thrown below, after all started parts have finished.
+      // Only note the failure here, so that no more parts start. The error is thrown below, after
+      // all started parts have finished.
       receipt.catch(() => (hasFailed = true));
       receipts.push(receipt);
       starts.push((starts.at(-1) ?? 0) + this.#model.list.count);
@@ -219,7 +220,10 @@ export class EventPublishing {
     return receipt;
   }
 
-  /** Finds the events to replace that are not in the deduplication index, then refills the list. */
+  /**
+   * Finds the events to replace that are not in the deduplication index. Then refills the model's
+   * shared event list, which other requests may have used in the meantime.
+   */
   async #replacing(source: Source, namespaceId: number): Promise<Target> {
     const { list } = this.#model;
     const unindexed = await this.#model.findUnindexed(list, namespaceId);
@@ -249,7 +253,8 @@ export function publishInTransaction(
   model: EventsModel,
   how: { readonly options: PublishOptions; readonly namespaceId: number },
 ): PublishReceipt {
-  // Transactions have always accepted allowDuplicate together with replace.
+  // Leave allowDuplicate out of the check, because transactions have always accepted it together
+  // with replace.
   checkPublishOptions({ ...how.options, allowDuplicate: false });
   const { outcome, replaced } = publishList(tx, model, { ...how, unindexed: [] });
   return receiptOf(model.list, outcome, replaced);

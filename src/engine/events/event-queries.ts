@@ -74,7 +74,8 @@ export class EventQueries {
     if (block === undefined) return undefined;
     const position = offset - block.firstOffset;
     let bytes: Uint8Array | undefined = block.isGone(position) ? undefined : block.event(position);
-    // Retention may remove a parked or retrying event from its block; its group then has a copy.
+    // If retention has removed the event from its block, read it from a group's retry row or
+    // parked-event row, which holds a copy.
     for (const group of partition.positions) bytes ??= group.eventOfRow(this.#shard.tip, offset);
     if (bytes === undefined) return undefined;
     const { createdAt } = block;

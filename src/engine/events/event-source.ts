@@ -22,14 +22,21 @@ export interface EventSource extends Subscription {
    * `before`.
    */
   takeAfter(before: TakenEvent): TakenEvent | undefined;
-  /** Ends the subscription and fails its unsettled events with `error`. */
+  /**
+   * Ends the subscription. Events that were neither acknowledged nor rejected fail with `error`.
+   */
   abandon(error: string): Promise<void>;
 }
 
-/** The error recorded for an event whose loop exited without settling it. */
+/**
+ * The error recorded for an event whose consumer loop exited without acknowledging or rejecting it.
+ */
 export const consumerLeftMessage = "Consumer left without an answer";
 
-/** Yields events until the source is closed. Leaving the loop fails any unsettled events. */
+/**
+ * Yields events until the source is closed. Leaving the loop fails any events that were neither
+ * acknowledged nor rejected.
+ */
 export async function* iterateEvents(source: EventSource): AsyncGenerator<EventDelivery, void> {
   try {
     for (;;) {

@@ -142,7 +142,10 @@ export class EventPoll implements EncodedPoll, Subscriber {
     else this.#scheduleCheck();
   }
 
-  /** Defers the check by one tick, because the dispatcher may still deliver more events. */
+  /**
+   * Checks in the next tick whether the poll can end, because the dispatcher may still deliver more
+   * events in this tick.
+   */
   #scheduleCheck(): void {
     if (this.#isCheckScheduled || this.#isOver) return;
     this.#isCheckScheduled = true;
@@ -153,8 +156,8 @@ export class EventPoll implements EncodedPoll, Subscriber {
   }
 
   #check(member: Member): void {
-    // Held-back events have already counted against the rate limit. Wait for deliver() or
-    // dropped().
+    // Keep polling while assigned events wait for their starts to be stored, because they already
+    // count against the rate limit. deliver() or dropped() will be called for them.
     if (member.heldBackEvents > 0) return;
     const { length } = this.#deliveries;
     const isGrowing = length > this.#seen;
@@ -186,7 +189,8 @@ export class EventPoll implements EncodedPoll, Subscriber {
     if (this.#member === undefined) return;
     const { consumers, dispatcher } = this.#model;
     consumers.leave(this.#member, { kind: "closed" }).catch(() => undefined);
-    // Stuck members were skipped while this member was present, and can now receive events.
+    // Dispatch the group's events again. Unresponsive members were skipped while this poll was a
+    // member, and can now receive events.
     dispatcher.requestPump(this.#member.group);
   }
 }

@@ -253,7 +253,8 @@ export class EventsService implements ScopedEvents {
     if (group === "") throw new CronosError("INVALID_ARGUMENT", "take requires a group name");
     const asked = { topic, group, credits: count, batchSize: 1 };
     const request = subscribeRequest(this.#within(asked));
-    // Without this shortcut, every poll of a missing topic would create it and remove it again.
+    // Answer a non-blocking poll of a missing topic at once. Otherwise every such poll would create
+    // the topic and remove it again.
     if (waitMs === 0 && this.#model.catalog.find(request.topic) === undefined) return emptyPoll;
     return new EventPoll(this.#model, { clock: this.#clock, request, count, waitMs });
   }

@@ -66,7 +66,8 @@ export class GroupAdmin {
     });
     this.#model.dispatcher.applyLimits(group);
     if (group.limiter?.storesStarts === true) {
-      // With the previous, shorter rate window, delivery start times were kept only in memory.
+      // Store the recent delivery start times now, because under a previous rate limit with a short
+      // period they were kept only in memory.
       await this.#shard.execute((tx) => this.#model.groups.storeRates(tx, group));
     }
     return groupInfo(group);

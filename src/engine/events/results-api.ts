@@ -36,7 +36,9 @@ export interface BatchInput {
   readonly onFailure?: "continue" | "cancel-rest" | undefined;
 }
 
-/** The counts of a batch, and the topic and id of its join. */
+/**
+ * The counts of a batch's children, and the topic and id of the join event that runs after them.
+ */
 export interface BatchInfo extends BatchState {
   readonly join: { readonly topic: string; readonly id: string };
 }

@@ -25,7 +25,10 @@ export class ResultsService {
     this.#clock = parts.clock;
   }
 
-  /** `topicOf` throws once the database is closed or the namespace is removed. */
+  /**
+   * Returns an event's state and result, waiting as `options` asks. `topicOf` throws once the
+   * database is closed or the namespace is removed.
+   */
   result(topicOf: () => TopicRef, id: string, options: ResultOptions) {
     checkWellFormed("Event id", id);
     const { catalog, results } = this.#model;

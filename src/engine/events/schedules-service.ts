@@ -44,8 +44,9 @@ export class SchedulesService {
       const key = scheduleKey(id, String(input.name));
       const before = readSchedule(tx, key);
       const schedule = schedules.put(tx, id, input);
-      // A namespace that is over its quota gets no new schedules: their runs would be rejected.
-      // A program that only declares its schedules again must still be able to start.
+      // Check the namespace's quota only if the schedule is new or changed, since its runs would be
+      // rejected over the quota. A program that only declares its schedules again must still be
+      // able to start.
       if (!isDeepStrictEqual(before, readSchedule(tx, key))) {
         this.#model.onStored?.({ view: tx, namespaceId, pending: 0, bytes: 0 });
       }

@@ -20,7 +20,7 @@ const unsent: SentPlace = { sequence: 0, offsetMin: 0 };
 export class SentPosition {
   readonly #model: EventsModel;
   readonly #member: Member;
-  /** The sent position of each partition, in ascending order of partition number. */
+  /** How far each partition's events have been sent, in ascending order of partition number. */
   readonly #sent = new Map<number, SentPlace>();
   /** The member's partition list as of the last update of `#sent`. */
   #partitions: Member["partitions"] = [];
@@ -35,7 +35,8 @@ export class SentPosition {
     this.#member = member;
     const { topic } = member.group;
     if (topic.isDivided && member.partition === undefined) {
-      // The id must cover all partitions; see mergeResumeIds().
+      // Include the partitions of other shards too, because mergeResumeIds() needs resume ids that
+      // cover all partitions.
       for (let number = 0; number < topic.partitionCount; number++) this.#sent.set(number, unsent);
     }
     this.#trackNewPartitions();
@@ -50,7 +51,7 @@ export class SentPosition {
     this.#trackNewPartitions();
     const delivery =
       deliveryId === undefined ? undefined : this.#model.dispatcher.open.find(deliveryId);
-    // Retries are not in `spans`: they were sent before.
+    // Only first deliveries advance the position. Retries were sent before, and are not in `spans`.
     for (const { at, span } of delivery?.spans ?? []) {
       const { sequence = 0, offsetMin = 0 } = this.#sent.get(at.partition.number) ?? {};
       const end = span.sequence + span.count;
@@ -73,7 +74,8 @@ export class SentPosition {
       const { number } = at.partition;
       if ((this.#sent.get(number) ?? unsent) !== unsent) continue;
       this.#sent.set(number, {
-        // Every event that fired earlier was either sent or is before the start position.
+        // Start at the group's first unfinished event. Every event that fired earlier was either
+        // sent or is before the start position.
         sequence: at.settledSequence,
         offsetMin: at.position().offsetMin,
       });
@@ -106,8 +108,8 @@ export function resumeTarget(
   const isOfTopic = place !== undefined && place.topicId === topic?.id;
   const resume = isOfTopic ? sentOf(place, topic, of.partition) : undefined;
   if (resume !== undefined) return { resume };
-  // An empty topic is removed when its consumers leave, so the id may refer to an earlier
-  // placeholder of the topic that exists now.
+  // Accept a resume id that points to the beginning of a topic that no longer exists. An empty
+  // topic is removed when its consumers leave, so it may have been recreated with a new topic id.
   if (place !== undefined && isBeginning(place) && catalog.byId(place.topicId) === undefined) {
     return "earliest";
   }

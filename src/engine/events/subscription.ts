@@ -22,7 +22,10 @@ import { ackOutcome, nackOutcome } from "./nack-options.ts";
 import type { AckOptions } from "./results-api.ts";
 import { outcomeError } from "../../models/events/deliveries/settler.ts";
 
-/** The amount of work to prefetch. It is much longer than the gap between two fetches. */
+/**
+ * Prefetch as many events as the consumer handles in this time, which is much longer than the gap
+ * between two fetches.
+ */
 const PREFETCH_MS = 10;
 const PREFETCH_MAX = 1000;
 
@@ -181,8 +184,8 @@ export class LocalSubscription implements EventSource, Subscriber {
     this.#inProgress.delete(delivery);
     this.#startQueue.end(delivery);
     if (!outcome.ok && outcome.isPostponed !== true) return;
-    // The crash-recovery marker cannot hold a result. If a crash loses the result, the same attempt
-    // must run again.
+    // Record an acknowledgement with a result as "postponed" in the crash-recovery file, which
+    // cannot hold results. If a crash loses the result, the same attempt then runs again.
     const isDone = outcome.ok && outcome.result === undefined;
     this.#model.inWork.answered(delivery, isDone ? "acknowledged" : "postponed");
   };
@@ -196,7 +199,7 @@ export class LocalSubscription implements EventSource, Subscriber {
     const now = this.#clock.monotonic();
     const perMs = this.#taken / Math.max(now - this.#fetchedAt, 0.01);
     const quick = Math.min(2 * this.#taken, Math.floor(perMs * PREFETCH_MS), PREFETCH_MAX);
-    // Buffered events would count as in progress against the group's limits.
+    // Prefetch nothing in a group with limits, because buffered events would count as in progress.
     const ahead = member.group.isLimited ? 0 : quick;
     this.#taken = 0;
     this.#fetchedAt = now;
@@ -331,12 +334,14 @@ class LocalEvent implements TakenEvent {
   }
 
   /**
-   * Settles the event. If `outcomeOf` throws, the promise rejects and the event stays unsettled.
+   * Stores the event's outcome. If `outcomeOf` throws, the promise rejects and the event stays in
+   * progress.
    */
   async #settle(outcomeOf: () => DeliveryOutcome): Promise<void> {
     const outcome = outcomeOf();
     const { responses } = this.#model;
-    // Inside a transaction callback, settle() fails the transaction and leaves the event unsettled.
+    // Do not count the event as answered inside a transaction callback, where settle() fails the
+    // transaction and stores no outcome.
     if (!responses.isInTransaction) {
       this.#isAnswered = true;
       this.#onAnswered(this.#delivery, outcome);

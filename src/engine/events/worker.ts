@@ -55,7 +55,7 @@ export class Worker implements EventWorker {
   #renewal: Promise<void> | undefined;
   #isClosing = false;
   #wakeUp: () => void = () => {};
-  /** Ends the wait for handlers that ignore their signals. */
+  /** Makes close() stop waiting for handlers that ignore their abort signals. */
   #giveUp: () => void = () => {};
   /**
    * Dead-letter warnings are throttled separately, so that warnings about retries cannot hide them.
@@ -167,7 +167,8 @@ export class Worker implements EventWorker {
         const result = await (isTracing() ? this.#callInSpan(current) : this.#callHandler(current));
         if (this.#options.storeResults === true && typeof result === "string") {
           checkTextSize("Result", result, RESULT_BYTES_MAX);
-          // This must precede takeAfter(), which marks an unsettled event as done without a result.
+          // Acknowledge with the result before calling takeAfter(), which would record an
+          // unacknowledged event as done without a result.
           this.#settle(current, () => current.ack({ result }));
         }
         if (!this.#isClosing) event = source.takeAfter(current);
@@ -243,7 +244,10 @@ export class Worker implements EventWorker {
     }
   }
 
-  /** Settles the event in the background, unless its handler has already settled it. */
+  /**
+   * Sends `answer` (an acknowledgement or rejection) in the background, unless the event's handler
+   * has already answered.
+   */
   #settle(event: TakenEvent, answer: () => Promise<void>): void {
     if (event.isAnswered) return;
     const answered = answer().then(

@@ -41,7 +41,8 @@ export function startRun(tx: JobTransaction, run: NewRun): Awaitable<boolean> {
   const stored = runsBucket(tx, run).updateOne({ _id: run.id }, { $setOnInsert }, { upsert: true });
   return andThen(stored, ({ matched }) => {
     if (matched > 0) return false;
-    // The document alone decides whether the run is new, so bypass the topic's deduplication.
+    // Bypass the topic's deduplication, because only the run's stored document decides whether the
+    // run is new.
     const published: unknown = tx.events.publish(resumeEvent(run), { replace: true });
     return andThen(published, () => true);
   });
@@ -142,7 +143,8 @@ export async function retryRun(store: JobStore, run: RunRef): Promise<boolean> {
   if (!isRunUnfinished(record) && record.state !== "failed") return false;
   const { state = "acknowledged" } = (await events.result(topic, run.id)) ?? {};
   if (isUnfinished(state) && isRunUnfinished(record)) return false;
-  // The redrive alone would retry the run. The transaction only makes that visible at once.
+  // Redriving the run's dead letter is enough to retry it. The transaction below only makes the
+  // run's document show that at once.
   const redriven = await events.redriveDeadLetters({ topic, ids: [run.id] }).catch(zeroIfNotFound);
   const isChanged = await store.transact(async (tx) => {
     const unchanged = { _id: run.id, revision: record.revision, state: record.state };

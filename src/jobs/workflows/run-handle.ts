@@ -40,8 +40,9 @@ export class RunHandle<Out> extends JobHandle<Out> {
       if (state === "completed") return (result && fromJson(result)) as Out;
       if (state === "failed") throw new JobError("failed", `${name} failed: ${error}`, stack);
       if (state === "cancelled") throw new JobError("cancelled", `${name} was cancelled`);
-      // The run is live but its event has ended. A changed revision means that the run was retried
-      // between the two reads; otherwise the event is lost.
+      // The run's document says that it is unfinished, but its event has ended. If the revision has
+      // changed, the run was retried between reading the event and the document; otherwise the
+      // event is lost.
       if (revision === previous) {
         throw new JobError("cancelled", `${name} has lost its event: retry() continues it`);
       }

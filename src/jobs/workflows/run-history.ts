@@ -97,7 +97,10 @@ export class RunHistory {
     this.committed();
   }
 
-  /** Writes the changed steps and the fields. In a transaction, call committed() afterwards. */
+  /**
+   * Writes the changed steps and `fields` to the run's document. In a transaction, call committed()
+   * afterwards.
+   */
   write(source: Source, fields: Fields = {}): Awaitable<void> {
     const $set: Record<string, unknown> = { ...fields, revision: this.#revision + 1 };
     for (const index of this.#unsaved) $set[`steps.${index}`] = this.at(index);

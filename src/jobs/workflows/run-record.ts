@@ -46,7 +46,8 @@ export interface StepRecord extends Omit<WorkflowStep, "result"> {
   /** The position of a finished step in the order of completion, which is also the replay order. */
   readonly sequence?: number;
   /**
-   * The `sequence` of the last result that the function had received when it requested this step.
+   * The `sequence` of the last step result that the workflow's function had received when it
+   * requested this step.
    */
   readonly after: number;
   /** The index of the signal that this step has consumed. */
@@ -77,7 +78,10 @@ export interface RunRecord {
   readonly stack?: string;
   readonly finishedAt?: number;
   readonly expiresAt?: Date;
-  /** The partition and offset of a failed run's dead letter. A retry repeats the `retrySteps`. */
+  /**
+   * The partition and offset of a failed run's dead letter. The field `retrySteps` names the steps
+   * that a retry of the run repeats.
+   */
   readonly deadLetter?: string;
   readonly retrySteps?: string[];
 }

@@ -117,7 +117,8 @@ export class StepRunner {
   async #endWaits(): Promise<boolean> {
     const now = this.#parts.now();
     const hasTimeout = this.#due("sleep").length + this.#due("signal").length > 0;
-    // A timer must not win against a signal that came in time.
+    // Read new signals before ending any timer, so that a timeout cannot beat a signal that arrived
+    // in time.
     if (hasTimeout && this.awaitsSignalOrChild) await this.#history.refresh();
     const ended = this.#endedWaits(now);
     for (const { index, end } of ended) this.#end(index, () => end);

@@ -67,7 +67,8 @@ export function workflowWorker(
 }
 
 /**
- * Claims a run, which fences off its earlier workers. A run that has ended is returned unchanged.
+ * Takes ownership of a run, so that writes by its earlier workers fail. A run that has ended is
+ * returned unchanged.
  */
 async function claim(
   store: JobStore,
@@ -94,7 +95,8 @@ async function claim(
   );
   if (redriven !== undefined) return redriven;
   const record = await runs.findOne({ _id: id });
-  // retry() may have revived the run between these calls.
+  // Claim again if the run is unfinished after all: retry() may have restarted it since the updates
+  // above.
   return record !== undefined && isRunUnfinished(record) ? claim(store, workflow, event) : record;
 }
 
@@ -136,7 +138,8 @@ async function finish({ store, history, event }: WorkflowExecutionParts, outcome
       notifyParentAndChildren(tx, history.run, { ...record, steps: history.steps }),
     ]);
   });
-  // The event is already settled, so this error only reaches onFailure or the log.
+  // Rethrow only to report the error to onFailure or the log. The event's outcome is already
+  // stored.
   if ("error" in outcome) throw outcome.error;
 }
 
@@ -163,7 +166,7 @@ function stepsToRetry(steps: readonly StepRecord[], error: unknown): string[] {
   const thrown = [error, fieldOf(error, "cause")].find((each) => each instanceof StepError);
   const lastSeen = Math.max(0, ...steps.map(({ after = 0 }) => after));
   const failed = steps.filter(({ state, name, child, sequence = 0 }) => {
-    // A child that is still running may fail after its parent.
+    // Include a step whose child run is still running, because the child may fail after its parent.
     if (child !== undefined && state === "waiting") return true;
     return state === "failed" && (name === thrown?.step || sequence > lastSeen);
   });

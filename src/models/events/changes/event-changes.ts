@@ -60,8 +60,8 @@ export interface ChangedEvent extends EventLocation {
 
 interface StepHooks extends PendingChangeHooks, FiredChangeHooks {
   /**
-   * Called while the events can still be read. The function that it returns is called after the
-   * change, and may change other events.
+   * Called before events are cancelled or rescheduled, while they can still be read. The function
+   * that it returns is called after the change, and may change other events.
    */
   onChanging(tx: Transaction, events: readonly ChangedEvent[], change: EventChange): () => void;
 }
@@ -212,7 +212,7 @@ export class EventChanges {
 
   /**
    * Scans for unfinished events whose id was published so often that the dedup index does not list
-   * all of its events (see `Found`). Other ids are ignored.
+   * all of its events (see `IdLookupResult`). Other ids are ignored.
    */
   async findRepeated(topic: Topic, ids: Iterable<string>): Promise<EventLocation[]> {
     const { tip } = this.#shard;
@@ -250,7 +250,8 @@ export class EventChanges {
     const known = newestEventOf(durable, places);
     if (known !== undefined && places.length === 1 && !hasMore) return known;
     const open = places.filter(isOpen);
-    // For a retrying or parked event, retention may have left only the id in the block.
+    // Fall back to any unfinished event, because for a retrying or parked event, retention may have
+    // left only the id in the block.
     const newestOpen = newestEventOf(durable, open) ?? open[0];
     if (newestOpen !== undefined || !hasMore) return newestOpen ?? known;
     return this.#reads.run(async (view, pause) => {
@@ -306,8 +307,8 @@ export class EventChanges {
       const changed = await this.#shard.execute((tx) => {
         // The topic may have been deleted meanwhile, and its rows with it.
         if (this.#catalog.find(topic.ref) !== topic) return new ChangeCounts();
-        // Cancelling must work on a full disk, but a history note may take more space than the
-        // short event that is removed.
+        // Use the disk reserve, because cancelling must work on a full disk, and its history note
+        // may take more space than the short event that is removed.
         if (how.change.kind === "cancel") tx.useReserve();
         const step = new ChangeStep(tx, how.change, this.#hooks);
         let next = at;

@@ -19,11 +19,11 @@ import { idMatcher } from "./select.ts";
 import type { EventMatcher, EventSelection } from "./select.ts";
 import type { Topic } from "../topics/topic.ts";
 
-/** The number of ids that a search looks up between two pauses. */
+/** The number of ids that a search looks up before it lets the event loop run. */
 const IDS_PER_STEP = 256;
-/** The number of fired events that a search collects between two pauses. */
+/** The number of fired events that a search collects before it lets the event loop run. */
 const FIRED_PER_STEP = 100_000;
-/** The number of retries that a search examines between two pauses. */
+/** The number of retries that a search examines before it lets the event loop run. */
 const RETRIES_PER_STEP = 1024;
 
 /** The views that a search reads: `tip` (the newest state) for id lookups, `view` for scans. */
@@ -54,7 +54,7 @@ export function searchEvents(
 
 /**
  * Scans for ids that were published so often that the dedup index does not list all of their events
- * (see `Found`).
+ * (see `IdLookupResult`).
  */
 export function* searchRepeatedIds(
   view: ReadView,

@@ -132,7 +132,8 @@ export class FiredChanges {
     for (const change of changes.values()) {
       for (const group of partition.positions) {
         const holder = this.#states.holderOf(group, change.offset);
-        // A delivery of several events is not revoked; this event is just not delivered again.
+        // Revoke only single-event deliveries. A delivery of several events continues, and the
+        // changed event is just not delivered again.
         if (holder?.events.length === 1 && !holder.isAcknowledged) revoked.push(holder);
         group.cancel(this.#tx, change);
       }

@@ -46,7 +46,8 @@ export class FiredStates {
   #holders: Map<GroupPartitionState, Map<number, Delivery>> | undefined;
   #holderRequests = 0;
   /**
-   * The block and span of the previous lookup, cached because lookups often come in offset order.
+   * The block and fired log entry of the previous lookup, cached because lookups often come in
+   * offset order.
    */
   #last: Omit<FiredEvent, "offset"> | undefined;
 
@@ -56,7 +57,7 @@ export class FiredStates {
     this.#open = open;
   }
 
-  /** Reads the event's block and its span in the fired log, if they still exist. */
+  /** Reads the event's block and its entry in the fired log, if they still exist. */
   find({ partition, offset }: EventLocation): FiredEvent {
     const view = this.#view;
     const last = this.#last?.partition === partition ? this.#last : undefined;

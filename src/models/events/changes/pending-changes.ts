@@ -51,7 +51,7 @@ interface Edit {
 class PartitionEdits {
   readonly partition: Partition;
   readonly blocks = new Map<number, Edit>();
-  /** The spans of the due index that contain changed events. */
+  /** The entries of the due index (ranges of offsets) that contain changed events. */
   readonly spans = new Map<Key, DueSpan>();
   /** The offsets of the changed events. */
   readonly offsets: number[] = [];
@@ -138,7 +138,7 @@ export class PendingChanges {
     return edits.lastEdit;
   }
 
-  /** Records the span of the due index that contains the event. Returns false if there is none. */
+  /** Records the entry of the due index that contains the event. Returns false if there is none. */
   #findSpan(
     edits: PartitionEdits,
     event: { readonly due: number; readonly offset: number },
@@ -172,7 +172,7 @@ export class PendingChanges {
     putCheckpoint(tx, partition);
   }
 
-  /** Rewrites the affected spans of the due index without the changed events. */
+  /** Rewrites the affected entries of the due index without the changed events. */
   #shortenSpans({ partition, spans }: PartitionEdits, offsets: Float64Array): void {
     for (const span of spans.values()) {
       const { due, offset, count } = span;

@@ -17,7 +17,7 @@ export interface TimePosition {
   readonly offset: number;
 }
 
-/** A due span together with its partition. */
+/** A range of consecutive events with the same due time, together with its partition. */
 export interface PartitionSpan extends DueSpan {
   readonly partition: Partition;
 }

@@ -14,7 +14,10 @@ import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { EventMatcher } from "./select.ts";
 
-/** The numbers of due index rows and of events read between two pauses (about 1 ms of work). */
+/**
+ * The numbers of due index rows and of events read before the scan lets the event loop run (about 1
+ * ms of work).
+ */
 const ROWS_PER_STEP = 1024;
 const EVENTS_PER_STEP = 2048;
 
@@ -24,7 +27,10 @@ export interface MatchingOffsets {
   readonly offsets: readonly number[];
 }
 
-/** Yields the partition's matching pending events, and undefined where the caller may pause. */
+/**
+ * Yields the partition's matching pending events, and undefined where the caller may let the event
+ * loop run.
+ */
 export function* scanPending(
   view: ReadView,
   partition: Partition,

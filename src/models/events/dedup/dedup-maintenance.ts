@@ -35,9 +35,9 @@ import type { Topic } from "../topics/topic.ts";
  */
 const UNREACHED_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * The number of slices (about 0.3 ms each) written per tick for each waiting frozen table beyond
- * the first, or when merging falls behind. A table takes 55 slices, so few tables wait however many
- * ids a tick adds.
+ * The number of write steps (about 0.3 ms each) per tick when the background work falls behind:
+ * this many for each table beyond the first that waits to be written, or when too many segments
+ * wait to be merged. A table takes 55 steps, so few tables wait however many ids a tick adds.
  */
 const SLICES_BEHIND = 8;
 const SEGMENTS_MAX = 16;
@@ -87,8 +87,8 @@ export class DedupMaintenance {
       for (const partition of topic.partitions) this.#readBlocks(view, topic, partition);
     }
     this.#isFilling = false;
-    // Tables that filled up during loading do not record the coverage, so freeze a last table that
-    // does.
+    // Tables that filled up during loading do not store the offsets up to which ids are indexed, so
+    // write one more table that does.
     const bytesMax = Math.min(FILLED_BYTES_MAX, unreachedBytesMax);
     const hasReadMuch = this.#unreachedBytes > bytesMax || this.#filledIds > FILLED_IDS_MAX;
     if (this.index.backlog > 0 || hasReadMuch) this.#isFreezeDue = true;
@@ -104,8 +104,8 @@ export class DedupMaintenance {
   }
 
   /**
-   * Indexes a block that was moved here from another shard. The block's topic is still closed, so
-   * `topic` is a temporary open copy.
+   * Indexes a block that was moved here from another shard. The real topic has no partitions here
+   * until the move ends, so `topic` is a temporary object that has them.
    */
   indexMovedBlock(view: ReadView, topic: Topic, place: PartitionBlock): void {
     this.#addBlock(view, topic, place);
@@ -188,14 +188,15 @@ export class DedupMaintenance {
   }
 
   #freeze(): void {
-    // If only repeated ids were published, there may be no table to write, so store the coverage
-    // here.
+    // If only repeated ids were published, there may be no table to write. Then store the offsets
+    // up to which ids are indexed right away.
     if (!this.index.freeze() && this.index.backlog === 0) this.#shard.run(this.#coverage());
     this.#isFreezeDue = false;
   }
 
   #coverage(): CoverageWriter {
-    // During loading, a partition's offset may be ahead of the ids that have been added.
+    // Store no offsets during loading, because a partition's offset may be ahead of the ids that
+    // have been added.
     if (this.#isFilling) return () => {};
     const reach = Array.from(this.#touched, (partition) => ({
       partition,
@@ -225,8 +226,8 @@ export class DedupMaintenance {
       this.#addBlock(view, topic, { partition, block: new Block(row, blockKeyOffset(key)) });
       isRead = true;
     }
-    // Mark the partition last, so that a table that fills up in the loop does not record its
-    // coverage.
+    // Add the partition only after the loop, so that a table that fills up in the loop does not
+    // record the partition as fully indexed.
     if (isRead) this.#touched.add(partition);
   }
 
@@ -270,7 +271,8 @@ export class DedupMaintenance {
     if (isThere) return;
     if (first !== undefined) {
       const isFull = entries >= REPLACED_ENTRIES_MAX;
-      // While a topic is being moved to this shard, its groups are not known yet.
+      // Ask for the earlier event's progress only if the topic is open here. While it is being
+      // moved to this shard, its groups are not known yet.
       const isOpen = this.#catalog.find(topic.ref) === topic;
       if (isOpen ? progressOf(view, first) === "unfinished" : isFull) {
         return this.index.addRepeat([hash1, hash2], view, own);

@@ -54,7 +54,8 @@ export const REPLACED_ENTRIES_MAX = 16;
 interface FrozenTable {
   readonly table: DedupTable;
   /**
-   * Stores the table's coverage. A rollback clears it, because its offsets may be assigned again.
+   * Stores the offsets up to which ids are in segments once this table is written. A rollback
+   * clears it, because those offsets may be assigned again.
    */
   coverage: CoverageWriter | undefined;
 }
@@ -82,8 +83,8 @@ export class DedupIndex {
   #hasStrayPages = false;
 
   /**
-   * The coverage that `onFreeze` captures must not include ids that are not added yet. Note that
-   * add() may freeze a table in the middle of an operation.
+   * `onFreeze` captures the offsets up to which ids are indexed, and must not include ids that are
+   * not added yet: add() may freeze a table in the middle of an operation.
    */
   constructor(onFreeze: () => CoverageWriter) {
     this.#onFreeze = onFreeze;
@@ -142,7 +143,7 @@ export class DedupIndex {
 
   /**
    * Recovers from a rollback to `view`. Tables whose segment was not durable are written again.
-   * They no longer store their coverage; the next table to be frozen does.
+   * They no longer store the offsets up to which ids are indexed; the next table to be frozen does.
    */
   reload(view: ReadView): void {
     this.#tablesWritten -= this.#written.length;
@@ -343,7 +344,8 @@ export class DedupIndex {
     const frozen = this.#frozen[0] as FrozenTable;
     this.#flush ??= new DedupSegmentWriter(this.#nextId(), tableSource(frozen.table));
     if (!this.#flush.writeSlice(tx)) return;
-    // The shard's clock does not go back: no event of the table was created after now.
+    // `tx.now` is an upper bound of the events' creation times, because the shard's clock does not
+    // go back.
     const segment = this.#flush.finish(tx, tx.now);
     frozen.coverage?.(tx);
     tx.onApplied(() => {
@@ -358,8 +360,8 @@ export class DedupIndex {
 
   /** Releases a table whose segment has become durable, and keeps it as the spare if possible. */
   #retire(frozen: FrozenTable): void {
-    // A rollback may have queued the table again. It then becomes a second segment, which is
-    // harmless.
+    // Keep the table if a rollback has queued it for writing again. It then becomes a second
+    // segment, which is harmless.
     if (!this.#written.includes(frozen)) return;
     this.#written = this.#written.filter((other) => other !== frozen);
     if (this.#spare !== undefined || frozen.table.slots !== this.#active.slots) return;

@@ -46,7 +46,8 @@ export function findEventsById(
     repeats++;
     const partition = topic.partitionAt(number);
     if (partition === undefined) return false;
-    // A publish that was undone and then repeated leaves two entries for one location.
+    // Skip a location that was already found. A publish that was undone and then repeated leaves
+    // two index entries for it.
     if (places.some((each) => each.partition === partition && each.offset === offset)) return false;
     const stored = findStoredEvent(views.view, partition, offset);
     if (stored === undefined) return false;
@@ -92,7 +93,8 @@ export function newestEventOf(
 export function endOffsetBefore(view: ReadView, partition: Partition, before: number): number {
   let low = 0;
   let high = partition.nextOffset;
-  // Shard time does not go back, so blocks are in the order in which they were created.
+  // Binary search by creation time, which grows with the offset because the shard's clock does not
+  // go back.
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
     const block = blockUpTo(view, partition, middle);

@@ -101,7 +101,7 @@ export function expireFinishTimes(
 function noteConsumed(tx: Transaction, partition: Partition, due: number): void {
   for (const { ephemeral } of partition.positions) if (!ephemeral) return;
   if (due <= consumedUntil(tx, partition)) return;
-  // Add the grace period, so that the row is written only once per grace period.
+  // Store the due time plus dedupGraceMs(), so that the row is rewritten only once in that period.
   const value = Buffer.alloc(TIME_BYTES);
   value.writeUIntLE(due + dedupGraceMs(partition), 0, TIME_BYTES);
   putWithReserve(tx, consumedKey(partition.topic.id, partition.number), value);
