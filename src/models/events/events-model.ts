@@ -77,7 +77,10 @@ export interface EventsModelOptions {
   readonly wheelSize: number;
   /** The maximum credits of a subscription. */
   readonly creditsMax: number;
-  /** The file that marks the events in progress, or undefined for an in-memory database. */
+  /**
+   * The file that records the events in progress for crash recovery, or undefined for an in-memory
+   * database.
+   */
   readonly marks?: FileWriter | undefined;
   /**
    * Lowers the limit on the bytes of events that the next startup reads to rebuild the dedup index.
@@ -312,7 +315,10 @@ export class EventsModel implements DerivedState {
     };
   }
 
-  /** Settles a delivery and ignores errors. If the write fails, the delivery times out again. */
+  /**
+   * Stores a delivery's outcome and ignores errors. If the write fails, the delivery times out
+   * again.
+   */
   #settleQuietly(delivery: Delivery, outcome: DeliveryOutcome): void {
     this.#settler.settle(delivery, outcome).catch(() => undefined);
   }
@@ -400,7 +406,9 @@ export class EventsModel implements DerivedState {
     this.#firing.expect(partition, due);
   }
 
-  /** The model's wall-clock alarm, which holds one wake-up time per sleeper. */
+  /**
+   * The model's shared wall-clock timer, which keeps one wake-up time for each registered object.
+   */
   get alarm(): Alarm {
     return this.#alarm;
   }

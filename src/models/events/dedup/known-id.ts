@@ -41,7 +41,8 @@ export function isIdRemembered(view: ReadView, event: LocatedEvent, now: number)
   const { partition, offset, stored } = event;
   const { dedupTtlMs } = partition.topic.settings;
   if (dedupTtlMs === 0) return false;
-  // No event is finished before it is due, so nearly all duplicates need no further read.
+  // An id cannot have expired if its event was due recently, since no event finishes before it is
+  // due. This decides nearly all duplicates without a further read.
   if (stored.due + dedupGraceMs(partition) + dedupTtlMs > now) return true;
   const finishedAt = lastFinishTime(view, partition, { offset, end: offset + 1 });
   if (finishedAt > 0 && finishedAt + dedupTtlMs > now) return true;

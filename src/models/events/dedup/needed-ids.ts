@@ -27,10 +27,16 @@ import {
 import { endOffsetBefore } from "./find-event.ts";
 import { consumedUntil, dedupGraceMs, FINISH_TIMES_PER_ROW } from "./finish-times.ts";
 
-/** The limits on the rows and bytes that are read between two pauses (about 1 ms of work). */
+/**
+ * The limits on the rows and bytes that are read before the search lets the event loop run (about 1
+ * ms of work).
+ */
 const ROWS_PER_STEP = 512;
 const BYTES_PER_STEP = 256 * 1024;
-/** The number of events yielded between two pauses. The caller looks each up in the index. */
+/**
+ * The number of events yielded before the search lets the event loop run. The caller looks each up
+ * in the dedup index.
+ */
 const EVENTS_PER_STEP = 512;
 
 export interface IdToRetain {
@@ -159,8 +165,8 @@ function* idsAt(
 }
 
 /**
- * Yields the rows of a key range, with pauses. Rows are read in batches, so that no store iterator
- * is open while the generator is suspended.
+ * Yields the rows of a key range, and undefined where the caller may let the event loop run. Rows
+ * are read in batches, so that no store iterator is open while the generator is suspended.
  */
 function* inSteps(view: ReadView, from: Key, end: Key): Generator<Row | undefined> {
   for (let start = from; ;) {

@@ -16,7 +16,7 @@ import type { Delivery, Group, Member, TakenRetry, TakenSpan } from "../groups/g
 /** The interval between two checks of a group. */
 const CHECK_INTERVAL_MS = 100;
 const SILENCE_MS = 1000;
-/** The interval at which the window of a silent member is doubled again. */
+/** The interval at which the number of events that a silent member may hold is doubled again. */
 const DOUBLING_INTERVAL_MS = 200;
 /** The longest time that an event waits in a busy member's buffer while another member is idle. */
 const BUFFERED_MS = 1000;
@@ -57,7 +57,8 @@ export class Balancer {
   #growSilentWindows(group: Group): void {
     const now = this.#clock.monotonic();
     const members = Array.from(group.members.values());
-    // Members that responded recently will take the remaining events.
+    // Raise no member's prefetch limit while some member has responded recently, because that
+    // member will take the remaining events.
     if (members.some(({ respondedAt: heardAt }) => now < heardAt + SILENCE_MS))
       return this.watch(group);
     for (const member of members) {
@@ -147,7 +148,7 @@ function isUneven({ members }: Group): boolean {
   return false;
 }
 
-/** Returns whether events are waiting that a member could take if its window were larger. */
+/** Returns whether events are waiting that a member could take if it were allowed to hold more. */
 function hasSurplus(group: Group): boolean {
   for (const member of group.members.values()) if (couldTakeMore(member)) return true;
   return false;
@@ -155,7 +156,8 @@ function hasSurplus(group: Group): boolean {
 
 function couldTakeMore(member: Member): boolean {
   const { isPaced, isStuck, isReturning, credits } = member;
-  // A member with `isReturning` requests more credits itself.
+  // Exclude members that can reconnect (`isReturning`), because they request more credits
+  // themselves.
   if (!isPaced || isStuck || isReturning || credits > 0 || member.isBusy) return false;
   return member.partitions.some((at) => at.hasWork);
 }

@@ -17,7 +17,10 @@ export class CancelledWork {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #timeouts: Alarm;
-  /** The tracked deliveries, each with the timeout that frees its slot when its lease expires. */
+  /**
+   * The cancelled deliveries, each with the timeout that stops counting it toward the concurrency
+   * limit when its lease expires.
+   */
   readonly #all = new Map<Delivery, Sleeper>();
   readonly #byId = new Map<string, Delivery>();
 
@@ -28,19 +31,23 @@ export class CancelledWork {
   }
 
   /**
-   * Starts tracking a delivery that is about to be revoked. It is counted in the limiter a second
-   * time, because the revocation releases its original slot.
+   * Starts tracking a delivery that is about to be revoked. It is counted toward the concurrency
+   * limit a second time, because the revocation subtracts it once.
    */
   add(delivery: Delivery): void {
     count(delivery);
     if (delivery.member !== undefined) delivery.member.cancelledWork++;
-    // After a restart, a delivery has a lease but no member until its consumer reconnects.
+    // An existing lease also implies a remote handler: after a restart, a delivery has a lease but
+    // no member until its consumer reconnects.
     const isRemote = needsLease(delivery) || delivery.leaseKey !== undefined;
     if (isRemote) this.#write((tx) => putLease(tx, delivery, "cancelled"));
     this.keep(delivery, delivery.endsAt - this.#clock.monotonic());
   }
 
-  /** Keeps the slot for `ms`. After a restart, countAgain() adds it to the limiter's counts. */
+  /**
+   * Tracks a cancelled delivery as still running for `ms`. After a restart, countAgain() adds it to
+   * the limiter's counts.
+   */
   keep(delivery: Delivery, ms: number): void {
     this.#all.set(delivery, { wake: () => this.end(delivery) });
     if (delivery.knownId !== undefined) this.#byId.set(delivery.knownId, delivery);
@@ -83,7 +90,8 @@ export class CancelledWork {
     try {
       this.#shard.run(operation);
     } catch {
-      // The shard is rejecting writes. At worst, the slot is freed early or late after a restart.
+      // Ignore the error: the shard is rejecting writes. At worst, after a restart the delivery
+      // counts toward the concurrency limit too briefly or too long.
     }
   }
 

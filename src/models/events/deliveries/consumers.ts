@@ -96,7 +96,8 @@ export interface ConsumersOptions {
 
 export class Consumers {
   /**
-   * Notifies the consumers that the database runs itself that a group's subscriptions have ended.
+   * Called when a group's subscriptions have ended, so that built-in consumers (webhooks) can
+   * react.
    */
   onGroupEnded = (): void => {};
   /**
@@ -105,7 +106,8 @@ export class Consumers {
    * arrives.
    */
   claim = (topic: Topic, _group?: string): Promise<void> | undefined => {
-    // Bindings start shortly before the sharding layer replaces this default, so wait for that.
+    // If part of the topic is on another shard, try again later: bindings start shortly before the
+    // sharding layer installs its own `claim` function.
     return topic.isWhole ? undefined : this.#claimLater(topic);
   };
   readonly #options: ConsumersOptions;
@@ -140,7 +142,8 @@ export class Consumers {
     try {
       const group = await shard.execute((tx) => {
         const ensured = this.#ensureGroup(tx, request, name);
-        // Otherwise a member that leaves during the wait could remove the group as unused.
+        // Count this subscription as joining until the write is durable. Otherwise a member that
+        // leaves in the meantime could remove the group as unused.
         tx.onApplied(() => {
           reserved = ensured;
           reserved.joining++;
@@ -151,7 +154,8 @@ export class Consumers {
     } finally {
       if (reserved !== undefined) {
         reserved.joining--;
-        // If joining failed, do the cleanup that the reservation may have prevented.
+        // If joining failed, remove the group if it is unused, which the `joining` count may have
+        // prevented until now.
         if (!reserved.isInUse) void this.#removeIfUnused(reserved);
       }
     }
@@ -348,8 +352,8 @@ export class Consumers {
     const dispatcher = this.#dispatcher;
     let { heldIds } = request.moved ?? request;
     if (namesake !== undefined) {
-      // An id in this list may have been rejected since. It must not claim the retry, which no
-      // handler has.
+      // Keep only the ids of deliveries that are still open. The id of a delivery that was rejected
+      // in the meantime must not claim its retry, which no handler has.
       heldIds = heldIds?.filter((id) => dispatcher.open.find(id)?.isOpen === true);
       const reason = `Subscription ${request.id} was opened again`;
       this.#remove(namesake, { kind: "gone", error: reason });
@@ -421,7 +425,8 @@ export class Consumers {
 
   #checkExists(group: Group): void {
     if (this.#exists(group)) return;
-    // A move replaces the objects of a topic and its groups, but deletes nothing.
+    // If a different object has the topic's id, the topic moved between shards, so report a move
+    // and not a deletion.
     const topic = this.#options.catalog.byId(group.topic.id);
     if (topic !== undefined && topic !== group.topic) throw topicMovedError(topic.name);
     throw new CronosError("NOT_FOUND", `Group ${group.name} was deleted`);

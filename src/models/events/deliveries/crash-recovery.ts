@@ -1,6 +1,6 @@
 /**
- * After a crash, settles the events that handlers in the crashed process were running or had
- * finished.
+ * After a crash, stores the outcomes of the events that handlers in the crashed process were
+ * running or had finished.
  *
  * An event that was running counts as a failed attempt. Otherwise an event that crashes the process
  * would be delivered as its first attempt after every restart, forever. An acknowledgement that had
@@ -30,7 +30,10 @@ export interface CrashRecoveryParts {
   readonly settler: DeliverySettler;
 }
 
-/** Settles the events that the previous process marked. Call this before any event is delivered. */
+/**
+ * Stores the outcomes of the events that the previous process listed in its crash-recovery file.
+ * Call this before any event is delivered.
+ */
 export function settleAfterCrash(
   parts: CrashRecoveryParts,
   left: LeftoverMarks,
@@ -54,7 +57,10 @@ export function settleAfterCrash(
   void Promise.allSettled(stored).then(left.forget);
 }
 
-/** Takes the marked event out of the queue. Returns undefined if the mark is stale. */
+/**
+ * Takes the event of a crash-recovery record out of the queue. Returns undefined if the record is
+ * stale.
+ */
 function takeMarked(
   parts: CrashRecoveryParts,
   mark: WorkMark,
@@ -67,7 +73,9 @@ function takeMarked(
   return taken && parts.dispatcher.createUnassigned(group, taken);
 }
 
-/** Returns whether the mark refers to the attempt that the event would make next. */
+/**
+ * Returns whether the crash-recovery record refers to the attempt that the event would make next.
+ */
 function isMarkCurrent(view: ReadView, at: GroupPartition, mark: WorkMark): boolean {
   for (const owner of [at.retries, at.parked]) {
     const key = owner.find(mark.offset);

@@ -28,8 +28,8 @@ export interface DeliveryLookupParts {
 }
 
 /**
- * Returns the group that a delivery id or mark refers to, or undefined if the group has been
- * deleted or moved by a seek.
+ * Returns the group that a delivery id or crash-recovery record refers to, or undefined if the
+ * group has been deleted or moved by a seek.
  */
 export function groupOfDelivery(
   { catalog, groups }: Pick<DeliveryLookupParts, "catalog" | "groups">,
@@ -46,8 +46,8 @@ export function groupOfDelivery(
 }
 
 /**
- * Returns a delivery through which the event can be settled: a new delivery without a member if the
- * event is queued, or else the single-event delivery that currently has it.
+ * Returns a delivery through which the event can be acknowledged or rejected: a new delivery
+ * without a member if the event is queued, or else the single-event delivery that currently has it.
  */
 export function recoverDelivery(
   parts: DeliveryLookupParts,
@@ -107,7 +107,8 @@ export function findOpenDelivery(
   group: Group,
   place: Pick<DeliveryIdFields, "partition" | "offset">,
 ): Delivery | undefined {
-  // Compare events, not spans: a span of cancelled events may belong to another partition.
+  // Search a delivery's `events`, not its `spans`, which may also cover cancelled events of another
+  // partition.
   const isIt = ({ partition, offset }: Pick<EventSource, "partition" | "offset">): boolean => {
     return offset === place.offset && partition === place.partition;
   };

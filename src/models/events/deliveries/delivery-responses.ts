@@ -50,8 +50,8 @@ export class DeliveryResponses {
   }
 
   /**
-   * Settles a delivery, given as an object or by id; see DeliverySettler.settle(). An id stays
-   * valid until its event is settled, even if the delivery has timed out.
+   * Stores the outcome of a delivery, given as an object or by id; see DeliverySettler.settle(). An
+   * id stays valid until its event has an outcome, even if the delivery has timed out.
    */
   settle(delivery: Delivery | string, outcome: DeliveryOutcome): Promise<number> {
     // This call is not allowed inside a transaction's callback. execute() produces the error for
@@ -65,9 +65,9 @@ export class DeliveryResponses {
   }
 
   /**
-   * Settles a delivery atomically with the other writes of a running operation. Throws NOT_FOUND
-   * unless the consumer still holds the event, because another consumer would repeat the work. The
-   * whole operation must then be undone.
+   * Stores a delivery's outcome atomically with the other writes of a running operation. Throws
+   * NOT_FOUND unless the consumer still holds the event, because another consumer would repeat the
+   * work. The whole operation must then be undone.
    */
   settleIn(tx: Transaction, id: string, outcome: DeliveryOutcome): void {
     const delivery = this.#outOrLeased(id);
@@ -174,7 +174,10 @@ export class DeliveryResponses {
     return this.#settler.settle(delivery, outcome);
   }
 
-  /** Returns whether the id belongs to a watch-only member, whose events are settled when sent. */
+  /**
+   * Returns whether the id belongs to a watch-only member, whose events count as acknowledged when
+   * sent.
+   */
   #isWatched(id: string): boolean {
     const place = this.#dispatcher.open.decodeId(id);
     const members = place && groupOfDelivery(this.#parts, place)?.members.values();
@@ -196,7 +199,8 @@ export class DeliveryResponses {
     const { group, place, delivery } = found;
     const { partition, attempt } = place;
     if (outcome.ok) this.#dispatcher.recordLateResponse(group);
-    // A batch can only be settled as a whole.
+    // Refuse the response if the event has been redelivered in a batch, which can only be
+    // acknowledged or rejected as a whole.
     const batch = delivery === undefined && findOpenDelivery(this.#dispatcher.open, group, place);
     if (batch && !group.ephemeral) throw redeliveredError();
     if (!outcome.ok) return this.#refuseLate(delivery, attempt, outcome);
@@ -205,7 +209,8 @@ export class DeliveryResponses {
       delivery.member?.subscriber.revoked?.(delivery, "Another consumer acknowledged the event");
       return offset;
     }
-    // The event may have become a dead letter through timeouts, although its handler succeeded.
+    // If timeouts made the event a dead letter, delete the dead letter, because its handler has
+    // succeeded after all.
     const { shard, results } = this.#parts;
     const isDead = await shard.execute((tx) => {
       if (!acknowledgeDeadLetter(tx, group, place)) return false;
@@ -213,7 +218,8 @@ export class DeliveryResponses {
       results.acknowledgedLate(tx, group, { ...at, result: outcome.result });
       return true;
     });
-    // A private subscription may respond late, after the dispatcher has settled its events for it.
+    // Accept a late response from a private subscription, whose events the dispatcher may have
+    // acknowledged on its behalf.
     if (!isDead && !group.ephemeral) throw unknownDeliveryError({ isSettled: true });
     return group.partitions.get(partition)?.committedOffset ?? 0;
   }

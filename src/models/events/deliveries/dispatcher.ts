@@ -85,7 +85,7 @@ export class Dispatcher {
     };
   }
 
-  /** The number of events that were delivered and are not settled yet. */
+  /** The number of events that were delivered and have no outcome yet. */
   get inFlightEvents(): number {
     return this.#inFlightEvents;
   }
@@ -155,7 +155,8 @@ export class Dispatcher {
     if (member === undefined) return;
     this.#markResponsive(member);
     member.hasAnswered = true;
-    // Handlers take deliveries in order, so earlier ones have been taken, too.
+    // Mark the buffered deliveries up to this one as started, because handlers take deliveries in
+    // order.
     if (member.handlers === undefined || delivery.startedAt !== undefined) return;
     const overtaken: Delivery[] = [];
     while (member.buffered.size > 0 && delivery.startedAt === undefined) {
@@ -197,7 +198,7 @@ export class Dispatcher {
     this.start(delivery);
   }
 
-  /** Closes a delivery. The caller must have settled or requeued its events. */
+  /** Closes a delivery. The caller must have stored its outcome or requeued its events. */
   drop(delivery: Delivery): void {
     if (!delivery.isOpen) return;
     delivery.isOpen = false;
@@ -218,8 +219,8 @@ export class Dispatcher {
   }
 
   /**
-   * Requeues the delivery's events without counting an attempt. A delivery that a transaction has
-   * settled is left open until the transaction is durable.
+   * Requeues the delivery's events without counting an attempt. A delivery whose outcome a
+   * transaction has written is left open until the transaction is durable.
    */
   giveBack(delivery: Delivery): void {
     if (delivery.isSettledInTransaction) return;
@@ -321,7 +322,8 @@ export class Dispatcher {
 
   /** Revokes a cancelled event from its consumer. Any retry row has already been deleted. */
   cancelled(delivery: Delivery, reason: string): void {
-    // The transaction that cancelled the event has also settled the delivery.
+    // There is nothing to revoke if the transaction that cancelled the event also stored the
+    // delivery's outcome.
     if (delivery.isSettledInTransaction) return;
     for (const { at, span } of delivery.spans) at.giveBackCancelled(span);
     const isRunning = delivery.isOpen && delivery.startedAt !== undefined && !delivery.isSettling;
@@ -357,10 +359,13 @@ export class Dispatcher {
     return delivery.spans.length + delivery.retries.length === 1;
   }
 
-  /** Returns a delivery to its consumer after the transaction that settled it was rolled back. */
+  /**
+   * Returns a delivery to its consumer after the transaction that stored its outcome was rolled
+   * back.
+   */
   #returnToConsumer(delivery: Delivery): void {
     delivery.resetSettlement();
-    // Restart the timeout, because the consumer may never settle the delivery again.
+    // Restart the timeout, because the consumer may never respond to the delivery again.
     this.extend(delivery, delivery.ackTimeoutMs);
   }
 
@@ -416,7 +421,10 @@ export class Dispatcher {
     });
   }
 
-  /** Creates a delivery without a member. Events can be settled only through a delivery. */
+  /**
+   * Creates a delivery without a member, since an event's outcome can be stored only through a
+   * delivery.
+   */
   createUnassigned(group: Group, content: DeliveryContent): Delivery {
     const delivery = new Delivery({ group, member: undefined }, content, this.#hooks);
     delivery.releaseBytes();
@@ -480,7 +488,8 @@ export class Dispatcher {
   /** Marks the next buffered deliveries as started, one for each free handler. */
   #startNext(member: Member): void {
     const { buffered, handlers = 0, group } = member;
-    // The buffer of a member that left goes back to the queue.
+    // Start nothing for a member that has left, because its buffered deliveries go back to the
+    // queue.
     if (group.members.get(member.id) !== member) return;
     // Assume that the handlers of a stuck member start nothing, since it would have responded.
     if (member.isStuck && (member.isReturning || member.hangSuspicion.isActive)) return;
@@ -496,7 +505,7 @@ export class Dispatcher {
   #timedOut(delivery: Delivery): void {
     const { member } = delivery;
     if (member === undefined && delivery.isUnconfirmed && !delivery.isSettling) {
-      // The event may never have reached a handler, so this does not count as a failure.
+      // Requeue the event without counting a failure, because it may never have reached a handler.
       this.#listener.stopped(delivery);
       return this.giveBack(delivery);
     }

@@ -60,7 +60,8 @@ export class Leases {
       this.#shard.run((tx) => tx.delete(key));
       delivery.leaseKey = undefined;
     } catch {
-      // The shard is rejecting writes. The row will be deleted when the event is settled.
+      // Ignore the error: the shard is rejecting writes. The lease row will be deleted when the
+      // event's outcome is stored.
     }
   }
 
@@ -82,8 +83,8 @@ export class Leases {
         const delivery = this.#dispatcher.createUnassigned(group, content);
         delivery.knownId = lease.id;
         delivery.leaseKey = key;
-        // A reconnecting consumer does not claim a cancelled delivery, but it keeps extending the
-        // lease.
+        // Keep a cancelled delivery for the reconnect time plus one acknowledgement timeout. Its
+        // consumer does not claim it on reconnecting, but keeps extending its lease.
         this.#dispatcher.cancelledWork.keep(delivery, RECONNECT_TIMEOUT_MS + delivery.ackTimeoutMs);
         continue;
       }

@@ -14,7 +14,9 @@
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, Group, Member } from "../groups/group.ts";
 
-/** How many urgent events a member may receive beyond its window, and from which partitions. */
+/**
+ * How many urgent events a member may receive beyond its prefetch limit, and from which partitions.
+ */
 export interface UrgentCapacity {
   readonly member: Member;
   readonly partitions: readonly GroupPartition[];

@@ -21,8 +21,8 @@ import { holdUntilStartStored, storeDeliveryStarts } from "./start-records.ts";
 import type { DeliverySender } from "./start-records.ts";
 
 /**
- * The delay before the pump retries a group after a failed write, or while the shard is not
- * current.
+ * The delay before a group's deliveries are tried again after a failed write, or while this node is
+ * not sure that it still leads the shard.
  */
 const WRITE_AGAIN_MS = 1000;
 /** The maximum number of deliveries that one run makes before it yields to the event loop. */
@@ -83,14 +83,16 @@ export class DeliveryPump {
     const mayOvertake = allowsOvertaking(group);
     if (mayOvertake) this.#recallOvertaken(group, now);
     this.#serveAvailable(group, now);
-    // Exceed windows only after the members with free credits, which are less busy, were served.
+    // Send urgent events beyond the members' prefetch limits last, after the members with free
+    // credits, which are less busy, were served.
     if (mayOvertake && !group.pumpScheduled) this.#serveUrgent(group, now);
     if (group.heldBack.length > 0) void this.#storeStarts(group);
   }
 
   async #storeStarts(group: Group): Promise<void> {
     if (await storeDeliveryStarts(this.#shard, group, this.#deliveries)) return this.request(group);
-    // Suspend the pump until the retry, or the requeued deliveries would trigger it immediately.
+    // The write failed, so suspend the group's deliveries for a while. Otherwise the requeued
+    // deliveries would cause another try immediately.
     group.isWriteFailing = true;
     return this.#retryLater(group);
   }
@@ -136,7 +138,7 @@ export class DeliveryPump {
     }
   }
 
-  /** Sends urgent events beyond the members' windows, round-robin. */
+  /** Sends urgent events beyond the members' prefetch limits, round-robin. */
   #serveUrgent(group: Group, now: number): void {
     const rooms = urgentCapacities(group, now);
     if (rooms.length === 0) return;
@@ -192,7 +194,10 @@ export class DeliveryPump {
     return draft;
   }
 
-  /** Fills the draft from the partitions: retries and parked events first, then by due time. */
+  /**
+   * Adds events from the partitions to the delivery being built: retries and parked events first,
+   * then by due time.
+   */
   #fill(draft: DeliveryDraft, places: readonly GroupPartition[], now: number): void {
     for (const place of places) {
       this.#readRetries(place, now);
@@ -217,7 +222,8 @@ export class DeliveryPump {
     draft.fill();
     const { awaited } = draft;
     if (awaited?.isBehind === true) this.request(group);
-    // Firing normally wakes the group. The alarm is needed if the overdue events were cancelled.
+    // Check the partition again shortly. Its overdue events normally wake the group when they fire,
+    // but not if they were cancelled.
     else if (awaited !== undefined) this.#alarm.setAfter(awaited, FIRING_WAIT_MS);
     return draft;
   }
@@ -230,7 +236,10 @@ export class DeliveryPump {
     }
   }
 
-  /** Parks the selected events. If the write fails, schedules a later run and returns false. */
+  /**
+   * Moves the selected events whose keys are at their limits into separate rows. If the write
+   * fails, schedules a later run and returns false.
+   */
   #park(group: Group, { parked }: DeliverySelection): boolean {
     try {
       parkEvents(this.#shard, group, parked);

@@ -1,7 +1,7 @@
 /**
- * Settles a delivery as part of a cross-shard transaction that is already committed, so this step
- * cannot be refused. The delivery was valid when the transaction was prepared, but it may have
- * timed out since, or been lost in a restart. It is then treated like a late response.
+ * Stores a delivery's outcome as part of a cross-shard transaction that is already committed, so
+ * this step cannot be refused. The delivery was valid when the transaction was prepared, but it may
+ * have timed out since, or been lost in a restart. It is then treated like a late response.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -20,7 +20,8 @@ interface Model extends Pick<
 }
 
 /**
- * Settles the delivery. Throws UNAVAILABLE if another outcome is being stored; the caller retries.
+ * Stores the delivery's outcome. Throws UNAVAILABLE if another outcome is being stored; the caller
+ * retries.
  */
 export function settleCommittedDelivery(
   tx: Transaction,
@@ -42,7 +43,8 @@ export function settleCommittedDelivery(
   const own = open.find(deliveryId);
   const holder = own === undefined ? findOpenDelivery(open, group, place) : undefined;
   if (holder !== undefined && holder.events.length > 1) {
-    // A delivery of several events can only be settled as a whole.
+    // Revoke and requeue the batch that now contains the event, because a batch can only be
+    // acknowledged or rejected as a whole.
     if (holder.isSettling) throw beingSettled();
     dispatcher.giveBack(holder);
     holder.member?.subscriber.revoked?.(holder, "Another consumer settled one of its events");

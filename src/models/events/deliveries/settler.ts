@@ -77,7 +77,7 @@ interface Pending extends Settlement {
   readonly reject: (error: unknown) => void;
 }
 
-/** Receives the numbers of settled events, for the metrics. */
+/** Receives the number of events with each outcome, for the metrics. */
 export interface SettleListener {
   acknowledged(events: number): void;
   failed(events: number): void;
@@ -131,9 +131,9 @@ export class DeliverySettler {
   }
 
   /**
-   * Settles a delivery. When the outcome is durable, resolves with the committed offset of the
-   * first event's partition. Rejects with NOT_FOUND if the delivery is closed or is already being
-   * settled.
+   * Stores a delivery's outcome. When it is durable, resolves with the committed offset of the
+   * first event's partition. Rejects with NOT_FOUND if the delivery is closed or another outcome is
+   * being stored.
    */
   settle(delivery: Delivery, outcome: DeliveryOutcome): Promise<number> {
     if (!delivery.isOpen || delivery.isSettling) return Promise.reject(notOpenError());
@@ -158,9 +158,9 @@ export class DeliverySettler {
   }
 
   /**
-   * Settles a delivery atomically with the other writes of a running operation. The delivery stays
-   * with its consumer until the log record is durable, so that a lost record leaves it unsettled.
-   * Throws NOT_FOUND if the delivery is closed or is already being settled.
+   * Stores a delivery's outcome atomically with the other writes of a running operation. The
+   * delivery stays with its consumer until the log record is durable, so that a lost record leaves
+   * it in progress. Throws NOT_FOUND if the delivery is closed or another outcome is being stored.
    */
   settleIn(tx: Transaction, delivery: Delivery, outcome: DeliveryOutcome): void {
     if (!delivery.isOpen || delivery.isSettling) throw notOpenError();
@@ -172,7 +172,8 @@ export class DeliverySettler {
     const touched = new Set<GroupPartition>();
     this.#store(tx, [{ delivery, outcome }], touched);
     tx.onApplied(() => {
-      // Copy the spans, because advance() merges neighbouring spans in place.
+      // Copy the delivery's event ranges, because SpanList.advance() merges neighbouring ranges in
+      // place.
       delivery.spans = delivery.spans.map(({ at, span }) => ({ at, span: { ...span } }));
       for (const at of touched) at.advance();
       this.#dispatcher.extend(delivery, Number.POSITIVE_INFINITY);
@@ -270,7 +271,7 @@ export class DeliverySettler {
     }
     for (const { at, retry } of delivery.retries) {
       const before = readRetry(tx, retry);
-      // The event was cancelled, perhaps by this same transaction.
+      // Skip a retry whose row is gone: its event was cancelled, perhaps by this same transaction.
       if (before === undefined) continue;
       tx.delete(retry.key);
       tx.onApplied(() => retry.owner.settled(retry));

@@ -31,8 +31,8 @@ export interface DeliverySender {
 export function holdUntilStartStored(delivery: Delivery, member: Member): boolean {
   const { group, events } = delivery;
   if (group.limiter === undefined || events.length === 0) return false;
-  // The outcome of the key's previous event must be durable, or a crash would repeat it out of
-  // order.
+  // An ordered group always waits for the write, which also makes the outcome of the key's previous
+  // event durable. Otherwise a crash would repeat that event out of order.
   const isOrdered = group.order !== undefined;
   if (!isOrdered && !group.limiter.storesStarts && !needsLease(delivery)) return false;
   delivery.heldBackEvents = events.length;
@@ -53,7 +53,8 @@ export async function storeDeliveryStarts(
   let isStored = true;
   try {
     shard.run((tx) => {
-      // Deliveries must continue on a full disk, because finishing events is what frees space.
+      // Use the disk reserve: deliveries must continue on a full disk, because finishing events is
+      // what frees space.
       tx.useReserve();
       group.limiter?.store(tx, ratesPrefix(group.topic.id, group.id));
       for (const each of group.heldBack) if (needsLease(each)) putLease(tx, each, "sent");
@@ -67,8 +68,8 @@ export async function storeDeliveryStarts(
     const { member, isOpen: isOut, isSettling } = delivery;
     if (member === undefined || !isOut) continue;
     if (isSettling) {
-      // A late response to an earlier attempt is settling the delivery. Start the timeout in case
-      // that fails.
+      // Do not send the delivery, because a late response to an earlier attempt is being stored as
+      // its outcome. Start the timeout in case that write fails.
       refundStart(delivery);
       deliveries.start(delivery);
     } else if (isStored) {
@@ -85,7 +86,10 @@ export function refundStart(delivery: Delivery): void {
   for (const key of delivery.keys ?? []) delivery.group.limiter?.refund(key);
 }
 
-/** Stores all outstanding refunds, because the database is closing. */
+/**
+ * Stores the rate limit counts, so that deliveries that were never sent stop counting. Called when
+ * the database closes.
+ */
 export function storeRateRefunds(shard: Shard, groups: Iterable<Group>): void {
   for (const { limiter, topic, id } of groups) {
     if (limiter?.storesStarts !== true) continue;
@@ -95,7 +99,8 @@ export function storeRateRefunds(shard: Shard, groups: Iterable<Group>): void {
         limiter.store(tx, ratesPrefix(topic.id, id));
       });
     } catch {
-      // The shard is rejecting writes. The refunds are lost, as they would be in a crash.
+      // Ignore the error: the shard is rejecting writes. Unsent deliveries then still count toward
+      // the rate, as they would after a crash.
     }
   }
 }

@@ -1,33 +1,33 @@
 /**
- * Writes a *mark* to the file `in-work` for each event that a handler in the database's own process
- * starts or finishes, so that the next process can settle these events after a crash
- * (crash-recovery.ts). Remote consumers need no marks, because their process survives and still has
- * the event (leases.ts).
+ * Writes a *crash marker* to the file `in-work` for each event that a handler in the database's own
+ * process starts or finishes, so that the next process can store the outcomes of these events after
+ * a crash (crash-recovery.ts). Remote consumers need no markers, because their process survives and
+ * still has the event (leases.ts).
  *
  *   a handler gets the event ─▶ in progress ─┬─▶ acknowledged
  *                                            ├─▶ postponed
  *                                            └─▶ rejected, timed out, …: stays in progress
  *
- * A mark is written before any further handler code runs, and is kept until the event's outcome is
- * durable. After a crash, the events marked as in progress are therefore exactly the failed
+ * A marker is written before any further handler code runs, and is kept until the event's outcome
+ * is durable. After a crash, the events marked as in progress are therefore exactly the failed
  * attempts: events that handlers were running, and events whose rejection was not stored yet. An
  * event marked as acknowledged is finished, even if the acknowledgement had not reached the log.
  *
  * An acknowledgement must not outlive the handler's earlier writes: a write that the handler did
  * not await may be lost in the crash, and the event must then be redelivered. So if anything was
- * written since the handler started, the mark stores the index of the latest log record. If that
+ * written since the handler started, the marker stores the index of the latest log record. If that
  * record is missing after the restart, the acknowledgement is ignored.
  *
- * Marks are never synced, because they only protect against the death of the process. After a power
- * loss they may be stale. A stale mark is ignored if its event was settled or had another attempt
- * since.
+ * Markers are never synced, because they only protect against the death of the process. After a
+ * power loss they may be stale. A stale marker is ignored if its event got an outcome or had
+ * another attempt since.
  *
  * A write takes a few µs, which is significant for a fast handler. So when a handler goes from one
- * event to the next, the next event's mark also records the previous acknowledgement, which makes
+ * event to the next, the next event's marker also records the previous acknowledgement, which makes
  * one write per event. A consumer loop acknowledges explicitly and keeps running afterwards, so it
  * needs a second write. If the loop takes many events in one tick of the event loop, however, each
- * acknowledgement is deferred to the next mark or to the end of the tick. This is the only case in
- * which an acknowledged event can count as failed: the loop's last event, if the loop ends the
+ * acknowledgement is deferred to the next marker or to the end of the tick. This is the only case
+ * in which an acknowledged event can count as failed: the loop's last event, if the loop ends the
  * process in the same tick.
  */
 import type { Clock } from "../../../ports/clock.ts";
@@ -48,19 +48,24 @@ const HEAD_BYTES = 64;
 const head = Buffer.alloc(HEAD_BYTES);
 head.write("cronosdb events in work, version 1\n");
 /**
- * The maximum number of marks. A crash does not count as an attempt for events beyond this limit.
+ * The maximum number of events that the file tracks. A crash does not count as an attempt for
+ * further events.
  */
 const MARKS_MAX = 65_536;
 /** Up to this many events per tick, each acknowledgement is written immediately. */
 const IMMEDIATE_ACKS_MAX = 16;
 const noMark = Buffer.alloc(WORK_MARK_BYTES);
 
-/** The marks that the previous process left in the file. */
+/**
+ * The crash markers that the previous process left: records of the events that its handlers had
+ * started or finished.
+ */
 export interface LeftoverMarks {
   readonly failed: readonly WorkMark[];
   readonly acknowledged: readonly WorkMark[];
   /**
-   * Erases the marks. Call it only after their events are settled, as this process may crash too.
+   * Erases the crash markers. Call it only after the outcomes of their events are stored, as this
+   * process may crash too.
    */
   readonly forget: () => void;
 }
@@ -68,17 +73,20 @@ export interface LeftoverMarks {
 export class WorkMarkFile {
   readonly #shard: Pick<Shard, "tipDurable" | "lastIndex" | "written">;
   readonly #clock: Pick<Clock, "afterPromises">;
-  /** The file of marks, or undefined if the database is in memory or closed. */
+  /** The file of crash markers, or undefined if the database is in memory or closed. */
   #file: FileWriter | undefined;
-  /** The number of mark slots in the file. `#free` lists the slots that can be reused. */
+  /**
+   * The number of fixed-size records in the file. `#free` lists the indexes of those that can be
+   * reused.
+   */
   #slotCount = 0;
   readonly #free: number[] = [];
   #serial = 0;
   /** The number of events that handlers started in this tick of the event loop. */
   #startedNow = 0;
-  /** The mark whose acknowledgement is not written to the file yet. */
+  /** The crash marker of an event whose acknowledgement is not written to the file yet. */
   #unwrittenAck: ActiveWorkMark | undefined;
-  /** The marks of settled events, which can be freed when `#durable` resolves. */
+  /** The crash markers of closed deliveries, whose space can be reused when `#durable` resolves. */
   #settled: ActiveWorkMark[] = [];
   #durable: Promise<void> | undefined;
 
@@ -92,12 +100,15 @@ export class WorkMarkFile {
     this.#file = options.marks;
   }
 
-  /** Reads the marks of the previous process. Call this before anything is written to the shard. */
+  /**
+   * Reads the crash markers of the previous process. Call this before anything is written to the
+   * shard.
+   */
   load(): LeftoverMarks {
     const marks = this.#read();
     /**
-     * A mark may record the previous event's acknowledgement. Map that event's serial number to the
-     * log record that the acknowledgement depends on.
+     * A crash marker may also record that the handler's previous event was acknowledged. Map the
+     * serial number of that event's marker to the log record that the acknowledgement depends on.
      */
     const told = new Map(marks.map((mark) => [mark?.before, mark?.beforeNeeds]));
     const left: { failed: WorkMark[]; acknowledged: WorkMark[] } = { failed: [], acknowledged: [] };
@@ -123,7 +134,7 @@ export class WorkMarkFile {
    * finished; the caller must pass it to answered() next.
    */
   started(delivery: Delivery, before?: Delivery): void {
-    // An ephemeral group needs no marks, because it ends with the process.
+    // An ephemeral group needs no crash markers, because it ends with the process.
     if (this.#file === undefined || delivery.group.ephemeral) return;
     const done = before?.mark ?? this.#unwrittenAck;
     const mark = this.#markOf(delivery, done);
@@ -147,7 +158,7 @@ export class WorkMarkFile {
     else this.#unwrittenAck = mark;
   }
 
-  /** Frees the mark of a closed delivery as soon as the delivery's outcome is durable. */
+  /** Frees the crash marker of a closed delivery as soon as the delivery's outcome is durable. */
   dropped(delivery: Delivery): void {
     const { mark } = delivery;
     if (mark === undefined) return;
@@ -157,7 +168,7 @@ export class WorkMarkFile {
     this.#settled.push(mark);
   }
 
-  /** Erases all marks, because a clean shutdown must not fail the events in progress. */
+  /** Erases all crash markers, because a clean shutdown must not fail the events in progress. */
   close(): void {
     this.#writeBytes(Buffer.alloc(this.#slotCount * WORK_MARK_BYTES), 0);
     this.#file = undefined;
@@ -169,14 +180,17 @@ export class WorkMarkFile {
     this.#unwrittenAck = undefined;
   }
 
-  /** Starts a new list of settled marks, whose slots are freed when `durable` settles. */
+  /**
+   * Starts a new list of crash markers whose space in the file is freed when `durable` resolves or
+   * rejects.
+   */
   #await(durable: Promise<void>): void {
     const settled: ActiveWorkMark[] = [];
     const free = (isLost: boolean): void => {
       if (this.#durable === durable) this.#durable = undefined;
       for (const { place, fate } of settled) {
-        // The mark of an acknowledged event need not be erased, because marks of settled events are
-        // ignored.
+        // Reuse the space of a durably acknowledged event without erasing it, because recovery
+        // ignores the markers of finished events.
         if (fate === workMarkState.acknowledged && !isLost) this.#free.push(place);
         else this.#remove(place);
       }
@@ -236,13 +250,13 @@ export class WorkMarkFile {
     try {
       this.#file?.write(bytes, HEAD_BYTES + place * WORK_MARK_BYTES);
     } catch {
-      // The disk is full or broken. Without a mark, a crash only repeats the same attempt.
+      // Ignore a full or broken disk. Without the marker, a crash only repeats the same attempt.
     }
   }
 
   /**
-   * Returns the mark in each slot of the file. Resets the file if its header is not of this
-   * version.
+   * Returns the crash marker, if any, at each position of the file. Resets the file if its header
+   * is not of this version.
    */
   #read(): readonly (WorkMark | undefined)[] {
     const file = this.#file;
@@ -259,7 +273,8 @@ export class WorkMarkFile {
         return decodeWorkMark(bytes.subarray(HEAD_BYTES + place * WORK_MARK_BYTES));
       });
     } catch {
-      // Stop using the file, so that new marks are not mixed with old marks that could not be read.
+      // Stop using the file, so that new markers are not mixed with old markers that could not be
+      // read.
       this.#file = undefined;
       return [];
     }

@@ -115,8 +115,8 @@ export class AdaptiveWindow {
   }
 
   /**
-   * Shrinks the window to the running `events`, because buffered events waited while other
-   * consumers were free.
+   * Shrinks the window to `events`, the number of running events, because buffered events waited
+   * while other consumers were free.
    */
   stalled(events: number): void {
     this.#window = this.#kept = Math.max(1, events);

@@ -1,6 +1,6 @@
 /**
- * Marks the dead letters that block their keys in an ordered group. The mark is a separate row,
- * because a seek or a change of the limits releases the key but keeps the dead letter.
+ * Records which dead letters block their keys in an ordered group. Each has a separate "blocker"
+ * row, because a seek or a change of the limits unblocks the key but keeps the dead letter.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";

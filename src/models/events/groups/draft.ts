@@ -37,7 +37,7 @@ export class DeliveryDraft implements DeliverySelection {
   readonly retries: TakenRetry[] = [];
   readonly keys: (string | undefined)[] | undefined;
   attempt = 1;
-  /** The events to park. */
+  /** The events to set aside in separate rows, because their keys are at their limits. */
   readonly parked: { readonly spans: TakenSpan[]; readonly retries: TakenRetry[] } = {
     spans: [],
     retries: [],
@@ -88,8 +88,8 @@ export class DeliveryDraft implements DeliverySelection {
       if (retry === undefined) return;
       if (this.#followsQueued(at, retry)) {
         at.parked.giveBack(retry);
-        // Take only this event, because the following queued events are later than the parked
-        // event.
+        // Take only the first queued event, because the queued events after it are later than the
+        // parked event.
         const span = must(at.take(1));
         if (this.#addEvents(at, span)) this.spans.push({ at, span });
         this.#isFull = true;
@@ -148,8 +148,8 @@ export class DeliveryDraft implements DeliverySelection {
   }
 
   /**
-   * Adds the span's events and requeues any that do not fit. Returns false if no part of the span
-   * belongs to the delivery.
+   * Adds a range of queued events and requeues any that do not fit. Returns false if no part of the
+   * range belongs to the delivery.
    */
   #addEvents(at: GroupPartition, span: GroupSpan): boolean {
     for (let k = 0; k < span.count; k++) {
@@ -157,15 +157,17 @@ export class DeliveryDraft implements DeliverySelection {
       // Read the newest state, so that an event is not delivered while its cancellation is being
       // stored.
       const block = at.block(this.#shard.tip, offset);
-      // Skip an event that no longer exists. It is settled together with the rest of its span.
+      // Skip an event that no longer exists. It counts as finished together with the rest of
+      // `span`.
       if (block === undefined || at.isPassedOver(block, offset)) {
         at.passOver();
         continue;
       }
       const bytes = block.event(offset - block.firstOffset);
       const isTooLarge = this.events.length > 0 && this.#bytes + bytes.length > DELIVERY_BYTES;
-      // Together with spans of cancelled events, this event would form a batch. A batch has no
-      // lease, and its id does not survive a restart.
+      // If a single-event delivery already covers cancelled events, leave this event for the next
+      // delivery. Together they would form a batch, which has no lease and whose id does not
+      // survive a restart.
       const followsCancelled = this.#countMax === 1 && this.spans.length > 0;
       if (isTooLarge || followsCancelled) {
         this.#isFull = true;

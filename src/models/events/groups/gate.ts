@@ -26,7 +26,7 @@ export class LimitGate implements Sleeper {
   readonly #onOpen: () => void;
   #isChanged = false;
 
-  /** `onOpen` is called when the gate may have capacity again. */
+  /** `onOpen` is called when the limits may allow an event to start again. */
   constructor({ concurrency, rate }: Limits, onOpen: () => void) {
     this.#concurrency = concurrency ?? Number.POSITIVE_INFINITY;
     this.#window = rate === undefined ? undefined : new RateWindow(rate);
@@ -75,7 +75,9 @@ export class LimitGate implements Sleeper {
     this.#onOpen();
   }
 
-  /** Returns whether the gate can be discarded: it has no running events and no recent starts. */
+  /**
+   * Returns whether this limiter can be discarded: it has no running events and no recent starts.
+   */
   isIdle(now: number): boolean {
     return this.inProgress === 0 && (this.#window === undefined || this.#window.isEmpty(now));
   }

@@ -33,7 +33,7 @@ export class GroupBlockCache {
     this.#bytes += bytes;
     if (this.#bytes <= this.#bytesMax) return;
     for (const oldest of this.#holders.keys()) {
-      // A single block may exceed the limit.
+      // Never evict the block that was just added, even if it alone exceeds the limit.
       if (this.#bytes <= this.#bytesMax || oldest === holder) return;
       this.release(oldest);
       oldest.forgetBlock();

@@ -1,8 +1,10 @@
 /**
- * Tracks a group's progress in one partition: which fired events are queued, delivered or settled.
+ * Tracks a group's progress in one partition: which fired events are queued, delivered or finished
+ * (settled).
  *
- * Fired events are read ahead into a list of spans (span-list.ts). A failed event's span is settled
- * when its retry is written, because retries are delivered from separate rows (retry-queue.ts).
+ * Fired events are read ahead into a list of ranges (span-list.ts). A failed event counts as
+ * finished there when its retry is written, because retries are delivered from separate rows
+ * (retry-queue.ts).
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -56,11 +58,14 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
   readonly #spans = new SpanList();
   #offsetMin = 0;
   #dueMin = 0;
-  /** The offset from which `#dueMin` no longer applies: later events are delivered whenever due. */
+  /**
+   * The offset at which the minimum due time (`#dueMin`) stops applying: from there on, events are
+   * delivered whatever their due time.
+   */
   #dueMinEnd = Number.POSITIVE_INFINITY;
   /** The number of queued events that were cancelled, and will be skipped when they are reached. */
   #cancelled = 0;
-  /** The sequence number after the last event that was settled, moved to a retry row or parked. */
+  /** The sequence number after the last event that was finished, moved to a retry row or parked. */
   #settledEnd = 0;
   #block: Block | undefined;
   /** The value of the partition's `rewrites` when `#block` was read, to detect a stale block. */
@@ -113,12 +118,15 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
     this.#dropBlock();
   }
 
-  /** The sequence number before which all events are settled, so that retention may remove them. */
+  /**
+   * The sequence number before which all events are acknowledged or copied to retry, parked or dead
+   * letter rows, so that retention may remove them.
+   */
   get settledSequence(): number {
     return this.#spans.sequence;
   }
 
-  /** The offset that follows the last event of the fully settled prefix of the fired log. */
+  /** The offset that follows the last event before `settledSequence` in the fired log. */
   get committedOffset(): number {
     return this.#spans.offset;
   }
@@ -140,7 +148,8 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
   }
 
   /**
-   * Yields the unsettled ranges of the fired log in order, including cancelled and skipped events.
+   * Yields the ranges of the fired log that the group has not finished, in order, including
+   * cancelled and skipped events.
    */
   *unsettled(): Generator<{ readonly sequence: number; readonly count: number }> {
     for (const span of this.#spans) if (span.state !== "settled") yield span;
@@ -169,7 +178,7 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
     this.#moveHead();
   }
 
-  /** Adds spans that have just become durable, if everything before them was read. */
+  /** Queues events whose firing has just become durable, if everything before them was read. */
   offer(dueSpans: readonly FiredSpan[]): void {
     const { read, queuedEvents } = this.#spans;
     if (dueSpans[0]?.sequence === read && queuedEvents <= QUEUED_EVENTS_MAX / 2) {
@@ -189,7 +198,7 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
     return this.#spans.firstQueued()?.offset ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Whether a requeued event precedes an event that is already settled, retrying or parked. */
+  /** Whether a requeued event precedes an event that is already finished, retrying or parked. */
   get hasQueuedGap(): boolean {
     return (this.#spans.firstQueued()?.sequence ?? Number.POSITIVE_INFINITY) < this.#settledEnd;
   }
@@ -204,7 +213,10 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
     return queuedEvents === 0 && (read < nextSequence || nextDue <= due);
   }
 
-  /** Takes up to `countMax` events from the front of the queue, as one span marked as delivered. */
+  /**
+   * Takes up to `countMax` consecutive events from the front of the queue, and marks them as
+   * delivered.
+   */
   take(countMax: number): GroupSpan | undefined {
     return this.#spans.take(countMax);
   }
@@ -216,7 +228,7 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
     return this.#spans.pick(sequence);
   }
 
-  /** Returns a delivered span to the queue. */
+  /** Returns a range of delivered events to the queue. */
   giveBack(span: GroupSpan): void {
     this.#spans.giveBack(span);
   }
@@ -297,7 +309,9 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
     return this.retries.pick(view, offset) ?? this.parked.pick(view, offset);
   }
 
-  /** Requeues the span of a cancelled event, which the next delivery will skip and settle. */
+  /**
+   * Requeues a cancelled event, so that the next delivery skips it and moves the position past it.
+   */
   giveBackCancelled(span: GroupSpan): void {
     this.#spans.giveBack(span);
     this.#cancelled += span.count;
@@ -316,7 +330,7 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
   }
 
   /**
-   * Computes the position to store, including all spans marked as settled. It changes no state,
+   * Computes the position to store, including all events marked as finished. It changes no state,
    * because the operation may be undone.
    */
   position(): StoredGroupPosition {
@@ -333,7 +347,7 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
     return this.#offsetMin > end || (this.#dueMin > 0 && this.#dueMinEnd > end);
   }
 
-  /** Advances over the settled spans, after the position was stored. */
+  /** Moves the in-memory position past the finished events, after the position was stored. */
   advance(): void {
     this.#spans.advance();
     this.#dropIdleBlock();
@@ -399,11 +413,15 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
     const eventsMax = Math.max(1, QUEUED_EVENTS_MAX - queuedEvents);
     const dueSpans = readFiredLog(view, this.partition, { from: read, to, eventsMax });
     for (const dueSpan of dueSpans) this.#append(dueSpan);
-    // Retention removes only events that were settled or are older than the group.
+    // Treat a missing part of the fired log as finished, because retention removes only events that
+    // the group has finished or that are older than the group.
     if (dueSpans.length === 0) this.#appendSettled(view, to);
   }
 
-  /** Queues a fired span. Its events before the group's start position are added as settled. */
+  /**
+   * Queues a range of fired events. Those before the group's start position are added as already
+   * finished.
+   */
   #append(dueSpan: FiredSpan): void {
     this.#spans.appendSettled(dueSpan.sequence, dueSpan.offset);
     const { count } = dueSpan;

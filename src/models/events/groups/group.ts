@@ -72,7 +72,10 @@ export interface Subscriber {
   readonly origin?: ConsumerAddress | undefined;
   deliver(delivery: Delivery): boolean;
   ended(reason: string): void;
-  /** Called when the delivery is taken from the member before the member has settled it. */
+  /**
+   * Called when the delivery is taken from the member before the member has acknowledged or
+   * rejected it.
+   */
   revoked?(delivery: Delivery, reason: string): void;
   /**
    * Called when the topic leaves this shard, which ends the membership; see SubscribeRequest.moved.
@@ -82,8 +85,8 @@ export interface Subscriber {
   /** Called when the member no longer holds the delivery, for any reason. */
   dropped?(delivery: Delivery): void;
   /**
-   * Called when the delivery was settled by a transaction, or automatically for a watch-only
-   * member.
+   * Called when a transaction stored the delivery's outcome, or it was acknowledged automatically
+   * for a watch-only member.
    */
   settled?(delivery: Delivery): void;
 }
@@ -156,7 +159,10 @@ export class Member {
   donePriority = 0;
   /** A lower bound of the priorities of the member's deliveries. overtaking.ts recomputes it. */
   lowestPriority = Number.POSITIVE_INFINITY;
-  /** The time from which `Balancer` measures the member's silence before it enlarges the window. */
+  /**
+   * The time from which `Balancer` measures the member's silence before it lets the member hold
+   * more events.
+   */
   allowedAt: number | undefined;
   /** Whether the member has ever acknowledged, rejected or extended a delivery. */
   hasAnswered = false;
@@ -196,8 +202,8 @@ export class Member {
     this.#wanted = options.handlers === undefined ? 0 : Number.POSITIVE_INFINITY;
     const { ackTimeoutMs } = options.group.topic.settings;
     const { creditsMax: windowMax, batchSize: batch } = options;
-    // A reconnecting consumer asks for more credits itself, so its window starts at its handler
-    // count.
+    // A consumer that can reconnect asks for more credits itself, so it starts with one event per
+    // handler.
     const first = options.isReturning ? { first: options.handlers ?? 1 } : {};
     this.pace = new AdaptiveWindow({
       windowMax,
@@ -232,7 +238,9 @@ export class Member {
     return this.partition !== undefined || this.group.topic.partitionAt(0) !== undefined;
   }
 
-  /** The number of events delivered to the member that are neither settled nor requeued. */
+  /**
+   * The number of events delivered to the member that have no outcome yet and were not requeued.
+   */
   get heldEvents(): number {
     return this.#heldEvents;
   }
@@ -246,12 +254,15 @@ export class Member {
     const { handlers, group } = this;
     if (this.#limit !== undefined) return this.#limit;
     if (!group.isLimited || handlers === undefined) return this.pace.window;
-    // A group with limits must not prefetch. Buffered events would count as running, and would
-    // start later than the rate limit assumed.
+    // In a group with limits, allow only one event per available handler. Prefetched events would
+    // count as running, and would start later than the rate limit assumed.
     return handlers - Math.max(this.occupied, this.cancelledWork);
   }
 
-  /** Whether the member's window adapts to its speed, because it requested no fixed credits. */
+  /**
+   * Whether the number of events that the member may hold adapts to its speed, because it requested
+   * no fixed credits.
+   */
   get isPaced(): boolean {
     return this.#limit === undefined;
   }
@@ -287,7 +298,10 @@ export class Member {
     this.updateAvailability();
   }
 
-  /** Stops counting a delivery as held back. If it is not sent, its events are requested again. */
+  /**
+   * Records that a delivery no longer waits for its start to be stored. If it is not sent, its
+   * events are requested again.
+   */
   releaseHeldBack(delivery: Delivery, { isSent }: { readonly isSent: boolean }): void {
     const events = delivery.heldBackEvents;
     delivery.heldBackEvents = 0;
@@ -380,11 +394,17 @@ export class Group {
   /** Keeps the events of each key in order. It exists only if `perKey.ordered` is set. */
   order: KeyOrder | undefined;
   readonly postponedKeys: PostponedKeys;
-  /** Whether a run of the pump is scheduled for this group. */
+  /** Whether `DeliveryPump` is already scheduled to deliver this group's queued events. */
   pumpScheduled = false;
-  /** Deliveries that wait until their starts are stored. */
+  /**
+   * The deliveries that are sent only once the write that counts them toward the group's limits is
+   * durable.
+   */
   readonly heldBack: Delivery[] = [];
-  /** Whether storing the starts has failed, which suspends deliveries until the next try. */
+  /**
+   * Whether the write that `heldBack` deliveries wait for has failed, which suspends deliveries
+   * until the next try.
+   */
   isWriteFailing = false;
   /** The timer for the next check of this group by `Balancer`. */
   balanceTimer: Timer | undefined;
@@ -461,17 +481,19 @@ export class Delivery implements Sleeper {
   /** The priority of the delivery's first event. */
   readonly priority: number;
   /**
-   * A seek in a partition removes that partition's entries from `events`, `spans` and `retries`.
+   * The delivered events. A seek in a partition removes that partition's entries from `events`,
+   * `spans` and `retries`.
    */
   events: readonly EventSource[];
   spans: readonly TakenSpan[];
   retries: readonly TakenRetry[];
   /** The keys under which the group's limiter counts the events. */
   keys: readonly (string | undefined)[] | undefined;
-  /** Whether the delivery is open: neither settled nor returned to the queue. */
+  /** Whether the delivery is open: it has no stored outcome and was not returned to the queue. */
   isOpen = true;
   /**
-   * The number of events while the delivery is held back (see start-records.ts), and 0 otherwise.
+   * The number of events while the delivery waits for its start to be stored (start-records.ts),
+   * and 0 otherwise.
    */
   heldBackEvents = 0;
   /** Whether the delivery was restored from a lease but may never have reached its consumer. */
@@ -482,7 +504,10 @@ export class Delivery implements Sleeper {
   isSettling = false;
   /** Whether the outcome that is being stored is an acknowledgement. */
   isAcknowledged = false;
-  /** Whether a transaction has settled the delivery, which stays open until that is durable. */
+  /**
+   * Whether a transaction has written the delivery's outcome. The delivery stays open until that is
+   * durable.
+   */
   isSettledInTransaction = false;
   /** The monotonic time at which the delivery was assigned to its member. */
   sentAt = 0;
@@ -495,7 +520,8 @@ export class Delivery implements Sleeper {
   /** The monotonic time at which the acknowledgement timeout expires. */
   endsAt = 0;
   /**
-   * The delivery's crash mark, if a handler in this process is running it. See work-mark-file.ts.
+   * The delivery's record in the crash-recovery file, if a handler in this process is running it.
+   * See work-mark-file.ts.
    */
   mark: ActiveWorkMark | undefined;
   readonly #hooks: DeliveryHooks;
@@ -556,7 +582,7 @@ export class Delivery implements Sleeper {
     this.events = this.events.map((event) => new SentEvent(event, read));
   }
 
-  /** Marks the delivery as unsettled again, because its outcome could not be stored. */
+  /** Marks the delivery as awaiting an outcome again, because its outcome could not be stored. */
   resetSettlement(): void {
     this.isSettling = this.isAcknowledged = this.isSettledInTransaction = false;
   }

@@ -131,7 +131,8 @@ export class Groups {
     const id = options.id ?? this.#catalog.nextGroupId(tx);
     const row: GroupRow = { id, createdAt: tx.now, ephemeral, indexed: true };
     tx.put(groupKey(topic.id, name), jsonValue(row));
-    // New groups must be possible on a full disk, because finishing events is what frees space.
+    // Use the disk reserve: new groups must be possible on a full disk, because finishing events is
+    // what frees space.
     tx.useReserve(GROUP_BYTES);
     const group = new Group(name, topic, row);
     this.of(topic).set(name, group);
@@ -161,7 +162,8 @@ export class Groups {
   addPartitions(tx: Transaction, topic: Topic, partitions: readonly Partition[]): void {
     for (const group of this.of(topic).values()) {
       for (const partition of partitions) {
-        // A group that consumes only some partitions receives their keys at every priority.
+        // Give the group the new partition only if it already consumes a partition with the same
+        // keys at another priority.
         const isTaken = topic.withSameKeys(partition.number).some(({ number }) => {
           return group.partitions.has(number);
         });
@@ -231,8 +233,8 @@ export class Groups {
     if (blockingTag(limits) !== blockingTag(before)) deleteBlockers(tx, group);
     if (limits.perKey?.tag !== before.perKey?.tag) group.postponedKeys.clear(tx);
     const rates = ratesPrefix(group.topic.id, group.id);
-    // The stored starts are kept for as long as their rate limit exists. The per-key rows sort
-    // after the row of the whole group.
+    // Delete the stored start times of the rate limits that no longer apply. The whole group's row
+    // has the key `rates`, and the per-key rows sort after it.
     if (limits.rate === undefined) tx.delete(rates);
     const { tag, rate } = limits.perKey ?? {};
     const keepsKeys = rate !== undefined && tag === before.perKey?.tag;
@@ -240,7 +242,10 @@ export class Groups {
     this.#put(tx, group);
   }
 
-  /** Stores the starts that count for the group's rates, unless the group was removed. */
+  /**
+   * Stores the recent start times that count toward the group's rate limits, unless the group was
+   * removed.
+   */
   storeRates(tx: Transaction, group: Group): void {
     if (tx.get(groupKey(group.topic.id, group.name)) === undefined) return;
     group.limiter?.store(tx, ratesPrefix(group.topic.id, group.id));
@@ -396,7 +401,8 @@ function startPosition(
   if (target === "latest") return { ...start, ...positionAt(view, partition, end) };
   if ("resume" in target) {
     const { sequence = 0, offsetMin = 0 } = target.resume.get(partition.number) ?? {};
-    // Events that were sent may have been lost since, if fsync-mode allows that.
+    // Resume no later than the end of the fired log. Events that were sent may have been lost
+    // since, if fsync-mode allows that.
     const place = positionAt(view, partition, Math.min(sequence, end));
     return { ...start, ...place, offsetMin: Math.min(offsetMin, partition.nextOffset) };
   }

@@ -16,16 +16,18 @@ import type { ClockReading } from "./rate-window.ts";
 import { prefixEnd } from "../topics/rows.ts";
 import { tagOf } from "../messages/tag-of.ts";
 
-/** The minimum number of per-key gates at which idle gates are swept. */
+/** The minimum number of per-key limiters at which the idle ones are discarded. */
 const SWEEP_GATES_MIN = 1024;
 /** Longer tag values are shortened, because they become part of row keys. */
 const KEY_CHARACTERS_MAX = 100;
 
 export interface LimiterHooks {
   time(): ClockReading;
-  /** Wakes the sleeper at a monotonic time. */
+  /** Calls `sleeper.wake()` at the monotonic time `at`. */
   wakeAt(sleeper: Sleeper, at: number): void;
-  /** Returns whether events with this key are parked. */
+  /**
+   * Returns whether events with this key were set aside (parked) because the key was at its limit.
+   */
   isParked(key: string): boolean;
   /** Called when the limits may allow a delivery again. */
   onOpen(): void;
@@ -36,7 +38,7 @@ export interface LimiterHooks {
 }
 
 export class GroupLimiter {
-  /** The keys with parked events that may have capacity again. The pump consumes this set. */
+  /** The keys with parked events that may have capacity again. `DeliveryPump` consumes this set. */
   readonly ready = new Set<string>();
   readonly #hooks: LimiterHooks;
   readonly #whole: LimitGate;
@@ -44,7 +46,7 @@ export class GroupLimiter {
   #tag: Buffer | undefined;
   readonly #gates = new Map<string, LimitGate>();
   #gatesMax = SWEEP_GATES_MIN;
-  /** The keys whose rows store() must write, or delete if their gates were swept. */
+  /** The keys whose rows store() must write, or delete if their idle limiters were discarded. */
   readonly #unstored = new Set<string>();
   /**
    * The monotonic time before which nothing starts after a restart, because starts that were not

@@ -42,7 +42,10 @@ export class OrderedDeliveryDraft implements DeliverySelection {
   /** The partition to wait for, because it may have earlier events that are not queued yet. */
   awaited: GroupPartition | undefined;
   readonly #sources: OrderedDraftSources;
-  /** The keys of the events that this draft will park, which `KeyOrder` does not know about yet. */
+  /**
+   * The keys of the events that were selected for parking, which `KeyOrder` does not know about
+   * yet.
+   */
   readonly #parkedKeys = new Set<string | undefined>();
   #parkedBytes = 0;
 
@@ -146,7 +149,8 @@ export class OrderedDeliveryDraft implements DeliverySelection {
       this.spans.push({ at, span: must(at.take(1)) });
       return true;
     }
-    // Together with spans of cancelled events, this event would form a batch, which has no lease.
+    // If the delivery already covers cancelled events, leave this event queued. Together they would
+    // form a batch, which has no lease.
     if (!this.isEmpty) return false;
     const bytes = block.event(offset - block.firstOffset);
     const key = order.limiter.keyOf(bytes);

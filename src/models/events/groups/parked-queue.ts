@@ -118,7 +118,8 @@ export class ParkedQueue implements RetryRowQueue {
 
   /** Registers a row that was just written. */
   added(row: Key): void {
-    // After a seek, an event may come both from its queue and as a redriven dead letter.
+    // Ignore a row that is already registered. After a seek, an event may be parked twice: from its
+    // queue, and as a redriven dead letter.
     if (this.find(offsetOf(row)) === row) return;
     this.#rows++;
     this.#rowsByOffset.set(offsetOf(row), row);

@@ -52,7 +52,7 @@ export class PostponedKeys {
     for (const [key, until] of this.#times) {
       if (until > now) continue;
       this.#set(tx, key, undefined);
-      // Bound the size of the operation. The next call continues the sweep.
+      // Bound the size of the operation. The next call deletes more of the expired rows.
       if (++deleted === SWEEP_DELETES_MAX) return;
     }
     this.#sweepAt = Math.max(SWEEP_ROWS_MIN, 2 * this.#times.size);

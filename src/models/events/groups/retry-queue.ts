@@ -41,9 +41,15 @@ export interface RetryRowQueue {
   pick(view: ReadView, offset: number): RetryRef | undefined;
   rows(view: ReadView): Iterable<{ readonly offset: number; readonly value: Uint8Array }>;
   giveBack(retry: RetryRef): void;
-  /** Records that the row of a taken event was deleted, because the event was settled or parked. */
+  /**
+   * Records that the row of a taken event was deleted, because the event got an outcome or was
+   * parked.
+   */
   settled(retry: RetryRef): void;
-  /** Records that a row was deleted without being settled. Its event may still be in progress. */
+  /**
+   * Records that a row was deleted although its event got no outcome. The event may still be in
+   * progress.
+   */
   removed(row: Key): void;
 }
 
@@ -55,7 +61,7 @@ export class RetryQueue implements RetryRowQueue {
   readonly #queue: RetryRef[] = [];
   /** The key of the last row that was read. */
   #read: Key;
-  /** The retries that were read and are not settled yet, by row key. */
+  /** The retries that were read and have no outcome yet, by row key. */
   readonly #held = new Map<Key, RetryRef>();
   /** The time of each retry, by event offset. It is enough to reconstruct the row key. */
   readonly #times = new OffsetMap<number>();
@@ -117,15 +123,16 @@ export class RetryQueue implements RetryRowQueue {
   }
 
   /**
-   * Returns the key for a retry at `retryAt`, or slightly later if reading has passed that time.
+   * Returns the row key for a retry at `retryAt`, or slightly later if readDue() has already read
+   * past that time and would miss the row.
    */
   keyAt(retryAt: number, offset: number): Key {
     const key = retryKey(this.#prefix, retryAt, offset);
     if (key > this.#read) return key;
     const readAt = readRetryKey(this.#read).retryAt;
     if (readAt - retryAt < CLOCK_STEP_MS) return retryKey(this.#prefix, readAt + 1, offset);
-    // The clock was set back. Read from the start, so that the retry need not wait for it to catch
-    // up.
+    // The clock was set back. Read the rows from the start again, so that the retry need not wait
+    // for the clock to catch up.
     this.#read = this.#prefix;
     return key;
   }
@@ -171,7 +178,8 @@ export class RetryQueue implements RetryRowQueue {
       this.#queue.unshift(retry);
       return;
     }
-    // The retry was picked early, and readDue() will read it when it is due.
+    // Do not queue a retry that pick() took ahead of its time. readDue() will read it when it is
+    // due.
     this.#held.delete(retry.key);
     this.nextAt = Math.min(this.nextAt, readRetryKey(retry.key).retryAt);
   }

@@ -14,7 +14,7 @@
  *
  * All numbers are little-endian. A retry's key holds the time of its next attempt.
  *
- * The stack is part of the text to support rolling upgrades: earlier releases ignore the version,
+ * The stack is part of the text to support rolling upgrades: older servers ignore the version byte,
  * so they show a longer error, but still find the event.
  */
 export interface FailedEvent {

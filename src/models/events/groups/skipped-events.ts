@@ -36,7 +36,9 @@ export class SkippedEvents {
     tx.onApplied(() => this.#offsets.add(offset));
   }
 
-  /** Deletes any rows for the `count` events starting at `offset`, which are now settled. */
+  /**
+   * Deletes any rows for the `count` events starting at `offset`, which the group has now passed.
+   */
   remove(tx: Transaction, offset: number, count: number): void {
     if (this.#offsets.size === 0) return;
     for (let k = offset; k < offset + count; k++) {

@@ -1,6 +1,8 @@
 /**
  * A linked list of the fired events between a group's position and the point up to which the fired
- * log was read, in firing order. A span is queued, "out" (delivered) or settled:
+ * log was read, in firing order. Each node is a range of consecutive events (a span), which is
+ * queued, "out" (delivered) or settled (finished: acknowledged, or moved to a retry, parked or dead
+ * letter row):
  *
  *   … settled | span ── span ── span ── span | not read yet …
  *             head                      read
@@ -17,38 +19,41 @@ import type { UnsettledGap } from "../topics/position.ts";
 
 type SpanState = "queued" | "out" | "settled";
 
-/** Consecutive events of the fired log in the same state. Adjacent settled spans may be merged. */
+/**
+ * A range of consecutive events of the fired log in the same state. Adjacent finished ("settled")
+ * ranges may be merged.
+ */
 export interface GroupSpan {
   sequence: number;
   count: number;
   due: number;
   offset: number;
-  /** The offset after the span's last event. */
+  /** The offset after the range's last event. */
   endOffset: number;
   state: SpanState;
-  /** Whether the span was delivered before, and was requeued without being handled. */
+  /** Whether the events were delivered before, and were requeued without being handled. */
   wasOut: boolean;
   next: GroupSpan | undefined;
 }
 
 export class SpanList {
-  /** The oldest span that is not settled, and the newest span. */
+  /** The oldest unfinished range, and the newest range. */
   #head: GroupSpan | undefined;
   #tail: GroupSpan | undefined;
-  /** The starting point of the search for a queued span. No earlier span is queued. */
+  /** The starting point of the search for a queued range. No earlier range is queued. */
   #queued: GroupSpan | undefined;
   #queuedEvents = 0;
   #outEvents = 0;
-  /** The number of settled spans after the head, and the number of their events. */
+  /** The number of finished ranges after the head, and the number of their events. */
   #settledSpans = 0;
   #settledEvents = 0;
-  /** The sequence number before which all events are settled. */
+  /** The sequence number before which all events are finished. */
   #sequence = 0;
   #offset = 0;
   /** The sequence number up to which the fired log was read. */
   #read = 0;
 
-  /** Discards all spans and continues at this position of the fired log. */
+  /** Discards all ranges and continues at this position of the fired log. */
   reset(sequence: number, offset: number): void {
     this.#head = this.#tail = this.#queued = undefined;
     this.#queuedEvents = this.#outEvents = this.#settledSpans = this.#settledEvents = 0;
@@ -60,7 +65,7 @@ export class SpanList {
     return this.#sequence;
   }
 
-  /** The offset that follows the last event of the fully settled prefix of the fired log. */
+  /** The offset that follows the last event of the fully finished prefix of the fired log. */
   get offset(): number {
     return this.#offset;
   }
@@ -77,7 +82,7 @@ export class SpanList {
     return this.#outEvents;
   }
 
-  /** The number of settled events after the head. */
+  /** The number of finished events after the head. */
   get settledEvents(): number {
     return this.#settledEvents;
   }
@@ -86,19 +91,22 @@ export class SpanList {
     return this.#head === undefined;
   }
 
-  /** Yields the spans in order, starting at the head. */
+  /** Yields the ranges in order, starting at the head. */
   *[Symbol.iterator](): Iterator<GroupSpan> {
     for (let span = this.#head; span !== undefined; span = span.next) yield span;
   }
 
-  /** Returns the first queued span, which take() would use next. */
+  /** Returns the first queued range, which take() would use next. */
   firstQueued(): GroupSpan | undefined {
     let span = this.#queued;
     while (span !== undefined && span.state !== "queued") span = span.next;
     return (this.#queued = span);
   }
 
-  /** Takes up to `countMax` events from the front of the queue, as one span in the state "out". */
+  /**
+   * Takes up to `countMax` events from the front of the queue, as one range in the state "out"
+   * (delivered).
+   */
   take(countMax: number): GroupSpan | undefined {
     const span = this.firstQueued();
     if (span === undefined) return undefined;
@@ -119,14 +127,14 @@ export class SpanList {
     return this.#putOut(span);
   }
 
-  /** Returns the span that contains `sequence`, if it is in the list. */
+  /** Returns the range that contains `sequence`, if it is in the list. */
   find(sequence: number): GroupSpan | undefined {
     let span = this.#head;
     while (span !== undefined && span.sequence + span.count <= sequence) span = span.next;
     return span !== undefined && span.sequence <= sequence ? span : undefined;
   }
 
-  /** Returns a delivered span to the queue. */
+  /** Returns a range of delivered events to the queue. */
   giveBack(span: GroupSpan): void {
     assert(span.state === "out", "Only a span in progress can be requeued");
     span.state = "queued";
@@ -136,7 +144,7 @@ export class SpanList {
     if (this.#queued === undefined || span.sequence < this.#queued.sequence) this.#queued = span;
   }
 
-  /** Undoes take() for all but the first `count` events of the span. */
+  /** Undoes take() for all but the first `count` events of the range. */
   shorten(span: GroupSpan, count: number): void {
     const { wasOut } = span;
     if (count > 0) this.#split(span, count);
@@ -162,8 +170,8 @@ export class SpanList {
   }
 
   /**
-   * Computes the position to store, including all spans marked as settled. It changes no state,
-   * because the operation may be undone.
+   * Computes the group position to store, including all ranges passed to markSettled(). It changes
+   * no state, because the operation may be undone.
    */
   position(): {
     readonly sequence: number;
@@ -185,8 +193,8 @@ export class SpanList {
   }
 
   /**
-   * Moves the head past settled spans and merges the other settled spans, once the position is
-   * stored.
+   * Moves the head past finished ranges and merges the other finished ranges, once the group
+   * position is stored.
    */
   advance(): void {
     this.moveHead();
@@ -205,14 +213,14 @@ export class SpanList {
       this.#offset = span.endOffset;
       if (this.#queued === span) this.#queued = span.next;
       this.#head = span.next;
-      // Unlink the span. Otherwise a reference to its delivery would keep all later spans in
+      // Unlink the range. Otherwise a reference to its delivery would keep all later ranges in
       // memory.
       span.next = undefined;
     }
     if (this.#head === undefined) this.#tail = this.#queued = undefined;
   }
 
-  /** Appends part of a fired span, which must directly follow the events read so far. */
+  /** Appends part of a range of fired events, which must directly follow the events read so far. */
   append(
     dueSpan: FiredSpan,
     part: { readonly from: number; readonly to: number; readonly isLeftOut: boolean },
@@ -231,7 +239,7 @@ export class SpanList {
   }
 
   /**
-   * Appends the events up to sequence `to` as settled, because they were settled earlier or
+   * Appends the events up to sequence `to` as finished, because they were finished earlier or
    * removed.
    */
   appendSettled(to: number, endOffset: number): void {
@@ -288,7 +296,8 @@ export class SpanList {
   }
 
   /**
-   * Merges the directly following settled spans into `span`. Returns their count, including `span`.
+   * Merges the directly following finished ranges into `span`. Returns their count, including
+   * `span`.
    */
   #merge(span: GroupSpan): number {
     let merged = 1;

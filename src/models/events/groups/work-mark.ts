@@ -1,21 +1,21 @@
 /**
- * Encodes the mark of an event that an in-process handler has started or finished. A mark takes 64
- * bytes of the file `in-work` (docs/design/formats/in-work.md). Numbers use the machine's byte
- * order, which is assumed to be little-endian.
+ * Encodes crash markers. Each records an event that an in-process handler has started or finished.
+ * A marker takes 64 bytes of the file `in-work` (docs/design/formats/in-work.md). Numbers use the
+ * machine's byte order, which is assumed to be little-endian.
  *
  *   0   4   checksum of the remaining bytes; an empty slot is all zeros
  *   4   4   topic id
  *   8   4   group id
- *   12  2   number of seeks of the group, modulo 65536; a seek invalidates earlier marks
+ *   12  2   number of seeks of the group, modulo 65536; a seek invalidates earlier markers
  *   14  2   partition
  *   16  6   sequence number in the fired log, or NO_SEQUENCE for a retry
  *   22  6   offset
  *   28  4   attempt
- *   32  6   serial number of the mark, starting at 1
+ *   32  6   serial number of the marker, starting at 1
  *   38  1   state (`fate`): 0 in progress, 1 acknowledged, 2 postponed
  *   39  1   0
  *   40  6   index of the log record that the acknowledgement depends on; 0: none
- *   46  6   serial number of the mark whose event the same handler acknowledged just before
+ *   46  6   serial number of the marker whose event the same handler acknowledged just before
  *   52  6   index of the log record that this earlier acknowledgement depends on
  *   58  6   0
  */
@@ -30,28 +30,37 @@ export interface WorkMark extends DeliveryIdFields {
   readonly attempt: number;
   fate: WorkMarkState;
   needs: number;
-  /** The serial number of the mark whose event the same handler acknowledged just before, or 0. */
+  /**
+   * The serial number of the crash marker whose event the same handler acknowledged just before, or
+   * 0.
+   */
   readonly before: number;
   readonly beforeNeeds: number;
 }
 
-/** A mark that this process wrote, with its in-memory state. See work-mark-file.ts. */
+/**
+ * A crash marker (the record of an event that a handler has started) that this process wrote, with
+ * its in-memory state. See work-mark-file.ts.
+ */
 export interface ActiveWorkMark extends WorkMark {
-  /** The index of the mark's slot in the file. */
+  /** The marker's index among the fixed-size records of the file. */
   readonly place: number;
   /** The value of Shard.written when the handler started the event. */
   readonly written: number;
-  /** Whether the mark of the handler's next event already records this event's acknowledgement. */
+  /**
+   * Whether the crash marker of the handler's next event already records this event's
+   * acknowledgement.
+   */
   isTold: boolean;
 }
 
-/** A shared scratch buffer. Writing words takes 20 ns per mark; Buffer's methods take 400 ns. */
+/** A shared scratch buffer. Writing words takes 20 ns per marker; Buffer's methods take 400 ns. */
 const words = new Int32Array(WORK_MARK_BYTES / 4);
 const bytes = Buffer.from(words.buffer);
 const U32 = 2 ** 32;
 const U16 = 2 ** 16;
 
-/** Encodes the mark. The returned buffer is valid until the next call. */
+/** Encodes a crash marker. The returned buffer is valid until the next call. */
 export function encodeWorkMark(mark: WorkMark): Buffer {
   words[1] = mark.topicId;
   words[2] = mark.groupId;
@@ -72,7 +81,9 @@ export function encodeWorkMark(mark: WorkMark): Buffer {
   return bytes;
 }
 
-/** Decodes the mark at the start of `from`. Returns undefined if it is absent or damaged. */
+/**
+ * Decodes the crash marker at the start of `from`. Returns undefined if it is absent or damaged.
+ */
 export function decodeWorkMark(from: Uint8Array): WorkMark | undefined {
   if (from.length < WORK_MARK_BYTES) return undefined;
   bytes.set(from.subarray(0, WORK_MARK_BYTES));

@@ -50,7 +50,7 @@ export class EventHistory implements HistoryRecorder {
     tx.onDurable(() => this.watchers.notify(topic, { time, id, ...brief }));
   }
 
-  /** Records, in memory only, that a span of events was acknowledged at its first attempt. */
+  /** Records, in memory only, that a range of events was acknowledged at its first attempt. */
   acknowledged(tx: Transaction, delivery: Delivery, { at, span }: TakenSpan): void {
     const { group, member } = delivery;
     const { offset, count } = span;

@@ -14,7 +14,10 @@ import { jsonValue, notesPrefix, prefixEnd, readJson } from "../topics/rows.ts";
 import type { HistoryNote, TimedHistoryNote } from "../topics/note.ts";
 
 const DAY_MS = 86_400_000;
-/** A generation is deleted this long after its first note, when its last note is a week old. */
+/**
+ * A generation (up to a day of history notes) is deleted this long after its first note, when its
+ * last note is a week old.
+ */
 const GENERATION_KEPT_MS = 8 * DAY_MS;
 const GENERATION_NOTES_MAX = 50_000;
 const GENERATIONS_MAX = 8;

@@ -5,10 +5,12 @@
 import type { Group } from "../groups/group.ts";
 import type { TimedHistoryNote } from "../topics/note.ts";
 
-/** The capacity of the ring buffer, in spans of events. */
+/**
+ * The capacity of the ring buffer. Each entry is a range of events that were acknowledged together.
+ */
 const RING_SPANS = 65_536;
 /**
- * The numbers stored per span: group id, partition, first offset, count, start time and end time.
+ * The numbers stored per entry: group id, partition, first offset, count, start time and end time.
  */
 const FIELDS = 6;
 

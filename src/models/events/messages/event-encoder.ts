@@ -96,7 +96,7 @@ export class EventEncoder {
 
   #meta(key: string, value: unknown): void {
     if (typeof value !== "string") refuse(`meta.${key}`, "a string or a finite number", value);
-    // An entry that may need a two-byte length is measured first.
+    // Measure the meta entry in advance only if its length prefix may need more than one byte.
     const worst = (key.length + value.length) * 3 + 4;
     const inner = worst < 0x80 ? -1 : textSize(key) + textSize(value);
     this.#reserve(worst + 12);
@@ -173,7 +173,8 @@ export function withAbsoluteTime(
   event: EventFields | DelayedEventFields,
   now: number,
 ): EventFields {
-  // JavaScript callers may pass anything. add() reports values that are not objects.
+  // Pass non-objects from JavaScript callers through unchanged, because EventEncoder.add() reports
+  // them.
   if (typeof event !== "object" || event === null) return event;
   if (event.in === undefined && event.at !== undefined) return event;
   const { in: delayMs = 0, at, ...rest } = event;

@@ -90,7 +90,10 @@ const rules: Readonly<Record<number, Rule>> = {
   },
 };
 
-/** These sizes are reported as INVALID_ARGUMENT, but fail a RESP transaction as other limits do. */
+/**
+ * The errors that get the detail `isLimit`. Their code is INVALID_ARGUMENT, but they fail a RESP
+ * transaction as other exceeded limits do.
+ */
 const limits: ReadonlySet<number> = new Set([
   eventError.idTooLong,
   eventError.topicTooLong,

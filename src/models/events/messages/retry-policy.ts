@@ -66,8 +66,8 @@ export function retryPolicyError(policy: unknown, field: string): CronosError | 
 let last: { readonly text: string; readonly policy: Retry | undefined } | undefined;
 
 /**
- * Parses a policy. Returns undefined if it is invalid, since earlier releases accepted any tag
- * value.
+ * Parses a retry policy. Returns undefined if it is invalid, since earlier CronosDB versions
+ * accepted any tag value.
  */
 export function parseRetryPolicy(text: string | undefined): Retry | undefined {
   if (text === undefined) return undefined;

@@ -93,7 +93,8 @@ function addMetaEntry(meta: Record<string, string>, text: Buffer, entry: FieldRe
     else if (reader.field === 2) value = part;
   }
   if (key !== "__proto__") meta[key] = value;
-  // A plain assignment would call the `__proto__` setter.
+  // Define a tag named `__proto__` as a property, because a plain assignment would call the
+  // prototype setter.
   else {
     const property = { value, enumerable: true, configurable: true, writable: true };
     Object.defineProperty(meta, key, property);

@@ -14,7 +14,10 @@ import type { Group } from "../groups/group.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
 import { deadLetterKey, deadLetterIndexPrefix, prefixEnd } from "../topics/rows.ts";
 
-/** The work budget of a slice, and the cost of a dead letter. Reading one index row costs 1. */
+/**
+ * The work budget of one scanDeadLetterSlice() call, and the cost of reading a dead letter. Reading
+ * one index row costs 1.
+ */
 const SLICE_WORK = 2048;
 const LETTER_WORK = 4;
 const LETTER_BYTES_PER_WORK = 1024;
@@ -57,8 +60,8 @@ interface Head {
 }
 
 /**
- * Scans one slice and passes each match to `take`. If `take` returns false, the slice ends, and the
- * next slice begins with that dead letter.
+ * Scans a bounded number of dead letters and passes each match to `take`. If `take` returns false,
+ * the call ends, and the next call begins with that dead letter.
  */
 export function scanDeadLetterSlice(
   tip: ReadView,

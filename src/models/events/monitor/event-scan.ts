@@ -1,7 +1,7 @@
 /**
- * Finds the events of a topic that match a filter, a slice at a time and each event once. It
- * chooses the walks (event-walks.ts) that cover the requested states, and checks each visited
- * event. Only a cursor is kept between two slices.
+ * Finds the events of a topic that match a filter, each event once, in slices of a few
+ * milliseconds. It chooses the traversals (event-walks.ts) that cover the requested states, and
+ * checks each visited event. Only a cursor is kept between two slices.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU48, keyU48Max, keyU8 } from "../../../base/key.ts";
@@ -18,7 +18,9 @@ import { walkEvents } from "./event-walks.ts";
 import type { VisitedEvent, EventWalkKind, WalkPosition } from "./event-walks.ts";
 import { existingDeadLetterKey, retryOrParkedKey } from "./failed-rows.ts";
 
-/** The work budget of a slice (a few milliseconds). Examining one event costs 1. */
+/**
+ * The work budget of one scanEventSlice() call (a few milliseconds). Examining one event costs 1.
+ */
 const SLICE_WORK = 4096;
 const READ_WORK = 8;
 const READ_BYTES_PER_WORK = 1024;
@@ -54,7 +56,10 @@ export interface EventScan {
   readonly order: ScanOrder;
 }
 
-/** The index of the current walk, and the position within that walk. */
+/**
+ * Where a scan continues: the index of its current traversal (see EventWalkKind), and the position
+ * within it.
+ */
 export type ScanCursor = readonly [walk: number, place?: WalkPosition];
 
 export interface EventScanMatch {
@@ -130,8 +135,9 @@ function cursorOf(number: number, after: WalkPosition | undefined): ScanCursor {
 function walksOf({ states, order, matches, from, to }: EventScan): readonly EventWalkKind[] {
   const wants = (...any: readonly EventState[]): boolean => any.some((each) => states.has(each));
   const when = (is: boolean, ...names: readonly EventWalkKind[]) => (is ? names : []);
-  // Blocks do not record event states, so walking them pays off only if few events match, or for
-  // bulk changes, which would otherwise rewrite a block once for each event.
+  // Read the blocks directly only with a content filter, or for a bulk change, which would
+  // otherwise rewrite a block once for each event. Blocks do not record event states, so this is
+  // slow if many events match.
   const isEverything = order === "life" && from === 0 && to > keyU48Max;
   const byBlocks = isEverything || (matches !== undefined && (order === "any" || order === "life"));
   if (wants("acknowledged")) {
@@ -141,9 +147,9 @@ function walksOf({ states, order, matches, from, to }: EventScan): readonly Even
       : order === "newest"
         ? timed.toReversed()
         : timed;
-    // Also walk the separate rows. They hold the only copy of an event that retention removed, or
-    // that was cancelled or rescheduled while it was a dead letter in another group. A redrive
-    // turns such a row into a retry.
+    // Also visit the retry, parked and dead letter rows. They hold the only copy of an event that
+    // retention removed, or that was cancelled or rescheduled while it was a dead letter in another
+    // group. A redrive turns such a row into a retry.
     return [...stored, "retries", "parked", ...when(wants("dead"), "dead")];
   }
   const pending = when(wants("pending"), byBlocks ? "blocks" : "pending");
@@ -157,14 +163,18 @@ function walksOf({ states, order, matches, from, to }: EventScan): readonly Even
     : [...pending, ...unsettled, ...rows];
 }
 
-/** Decides whether a visited event matches, and ensures that only one walk reports each event. */
+/**
+ * Decides whether a visited event matches, and reports it only once even if several traversals
+ * visit it.
+ */
 class ScanFilter {
   work = 0;
   readonly #tip: ReadView;
   readonly #scan: EventScan;
   readonly #states: FiredStates;
   /**
-   * Whether the scan visits all events in blocks. Separate rows then only report removed events.
+   * Whether the scan visits all events in blocks. Retry, parked and dead letter rows then report
+   * only the events that were removed from their blocks.
    */
   readonly #meetsAll: boolean;
 
@@ -182,7 +192,7 @@ class ScanFilter {
     return state !== undefined && states.has(state) ? { event, state } : undefined;
   }
 
-  /** Returns the event's state, or undefined if another walk is responsible for the event. */
+  /** Returns the event's state, or undefined if a traversal other than `name` reports the event. */
   #stateOn(name: EventWalkKind, event: VisitedEvent): EventState | undefined {
     const { partition, offset, due, block, fired } = event;
     if (name === "pending") return "pending";
@@ -205,7 +215,8 @@ class ScanFilter {
   }
 
   /**
-   * Returns the state of a row's event. If several groups have a row, only the first reports it.
+   * Returns the state of an event found in a retry, parked or dead letter row. If several groups
+   * have such a row, only the first reports it.
    */
   #stateOfRow(event: VisitedEvent): EventState | undefined {
     const waiting = this.#firstKey(event, retryOrParkedKey);
@@ -214,7 +225,8 @@ class ScanFilter {
       this.#firstKey(event, (at, offset) => existingDeadLetterKey(this.#tip, at, offset));
     if (event.key !== key) return undefined;
     const { partition, offset } = event;
-    // A row determines its own group's state. Only other groups need a search in the fired log.
+    // Skip the search in the fired log if there is only one group, whose row already determines the
+    // event's state.
     const isAlone = this.#groups.length === 1 && !this.#meetsAll;
     if (!isAlone) this.work += SEARCHED_STATE_WORK;
     const stored = isAlone

@@ -1,6 +1,6 @@
 /**
- * Defines the *walks*: the ways to iterate over the events of a topic. Each walk can resume from a
- * position that fits into a page token.
+ * Defines the *traversals*: the ways to iterate over the events of a topic. Each traversal can
+ * resume from a position that fits into a page token.
  *
  *   pending    the due index, in due-time order
  *   fired      the fired log, in firing order
@@ -37,7 +37,10 @@ export type EventWalkKind =
   | "parked"
   | "dead";
 
-/** A position in a walk. For a walk over rows, it is the part of the row key after the topic id. */
+/**
+ * The position at which a traversal resumes. For retry, parked and dead letter rows, it is the part
+ * of the row key after the topic id.
+ */
 export type WalkPosition = TimeWalkPosition | string;
 
 export interface EventWalkOptions {
@@ -50,7 +53,7 @@ export interface EventWalkOptions {
   readonly after: WalkPosition | undefined;
 }
 
-/** An event that a walk visits. bytes[start … end) is its encoded message. */
+/** An event that a traversal visits. bytes[start … end) is its encoded message. */
 export interface VisitedEvent {
   readonly partition: Partition;
   readonly offset: number;
@@ -59,14 +62,15 @@ export interface VisitedEvent {
   readonly bytes: Buffer;
   readonly start: number;
   readonly end: number;
-  /** The event's block. Walks over retry, parked and dead letter rows set `key` instead. */
+  /** The event's block. An event from a retry, parked or dead letter row has `key` instead. */
   readonly block?: Block;
   readonly fired?: FiredSpan | undefined;
   readonly key?: Key;
 }
 
 /**
- * One step of a walk. `event` is undefined if the event was removed or is outside the time range.
+ * One step of a traversal. `event` is undefined if the event was removed or is outside the time
+ * range.
  */
 export interface EventWalkStep {
   readonly place: WalkPosition;
@@ -75,7 +79,10 @@ export interface EventWalkStep {
   readonly readBytes: number;
 }
 
-/** Returns the steps of the named walk. They must be consumed within one tick of the event loop. */
+/**
+ * Iterates over a topic's events with the given kind of traversal. The steps must be consumed
+ * within one tick of the event loop.
+ */
 export function walkEvents(
   view: ReadView,
   name: EventWalkKind,
@@ -183,7 +190,8 @@ function* rowSteps(
   const start = typeof after === "string" ? `${prefix}${after}\0` : prefix;
   for (const [key, value] of view.range(start, prefixEnd(prefix))) {
     const { due, createdAt, event } = decodeFailedEvent(value);
-    // In all three kinds of key, the partition follows the group id, and the offset comes last.
+    // In retry, parked and dead letter keys alike, the partition follows the group id, and the
+    // offset comes last.
     const partition = topic.partitionAt(readKeyU16(key, prefix.length + 4));
     const offset = readKeyU48(key, key.length - 6);
     const bytes = Buffer.from(event.buffer, event.byteOffset, event.length);

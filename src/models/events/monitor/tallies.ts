@@ -14,7 +14,10 @@ export interface Tally {
   readNextSlice(tip: ReadView): void;
 }
 
-/** Returns the tally of each partition's due index. All of them add to the same sums. */
+/**
+ * Returns a counter of pending events for each partition's due index. All of them add to one
+ * histogram.
+ */
 export function dueTallies(topic: Topic): readonly Tally[] {
   const sums = dueCountsOf(topic) ?? new DueCounts();
   return topic.partitions.map((partition) => {

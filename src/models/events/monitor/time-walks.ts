@@ -23,13 +23,13 @@ export interface EventRun extends DueSpan {
   /** The due time of pending events, or the firing time of fired events. */
   readonly time: number;
   readonly order: number;
-  /** The span in the fired log, or undefined if the events are pending. */
+  /** The events' entry in the fired log, or undefined if they are pending. */
   readonly fired: FiredSpan | undefined;
 }
 
 export interface TimeWalkOptions {
   readonly partitions: readonly Partition[];
-  /** The exclusive starting position, in the direction of the walk. */
+  /** The exclusive starting position, in the direction of the iteration. */
   readonly after: TimeWalkPosition;
   readonly reverse: boolean;
 }
@@ -110,7 +110,7 @@ function* firedOf(
   }
 }
 
-/** Returns the part of the run with from <= order < to, or an empty array. */
+/** Returns the part of the event range with from <= order < to, or an empty array. */
 function cut(
   run: EventRun,
   { from, to }: { readonly from: number; readonly to: number },

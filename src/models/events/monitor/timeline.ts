@@ -1,7 +1,7 @@
 /**
  * Counts the events of a topic in each time bin, without reading the events:
  *
- *   due       from the tally of the due index; rows are read if a bin edge splits a tally slot
+ *   due       from the tally of the due index; rows are read if a bin edge splits its intervals
  *   waiting   by comparing group positions with the bin edges, as fired log sequence numbers
  *   dead      from each group's dead letter tally
  *   done      all other fired events
@@ -19,7 +19,10 @@ import type { Topic } from "../topics/topic.ts";
 import { retryAndParkedCount, sampleDueTimes } from "./failed-rows.ts";
 import { dueCountsOf } from "./tallies.ts";
 
-/** The maximum number of due index rows that are read for tally slots that a bin edge splits. */
+/**
+ * The maximum number of due index rows that are read to count exactly the histogram intervals that
+ * straddle a bin edge.
+ */
 const CUT_ROWS_MAX = 4096;
 
 export interface TopicTimeline {
@@ -79,7 +82,8 @@ class TimelineReader {
     const { topic, edges } = this.#source;
     const bins = this.#bins();
     const cut = dueCountsOf(topic)?.addTo(edges, bins) ?? [];
-    // Spend the row budget on the nearest slots first, because the bins are narrowest there.
+    // Read the earliest intervals first, because only CUT_ROWS_MAX rows may be read and the bins
+    // are narrowest there.
     for (const slot of cut.sort((a, b) => a.from - b.from)) {
       let { count } = slot;
       const read = this.#bins();
@@ -91,7 +95,8 @@ class TimelineReader {
   }
 
   /**
-   * Adds the slot's events to the bins. Returns how many it found, including any outside the bins.
+   * Adds the events that are due in the interval to the bins. Returns how many it found, including
+   * any outside the bins.
    */
   #readSlot(partition: Partition, { from, to }: TimeSlot, bins: number[]): number {
     let found = 0;

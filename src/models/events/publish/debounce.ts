@@ -23,7 +23,10 @@ import { findStoredEvent } from "../topics/lookup.ts";
 const SINCE = 100;
 const INTENDED_AT = 101;
 
-/** The placeholder due time of successors. No other event has it, so the due index lists them. */
+/**
+ * The placeholder due time of successors: replacement events that wait for a running event with
+ * their id. No other event has this time, so the due index lists them.
+ */
 export const SUCCESSOR_DUE_TIME = HELD_EVENT_DUE_TIME + 1;
 
 /** The publish options that control debouncing. See PublishOptions. */

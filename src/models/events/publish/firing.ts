@@ -1,6 +1,6 @@
 /**
- * Moves due spans from the due index to the fired log, partition by partition, in one operation
- * each. Once that is durable, they are offered to the groups.
+ * Moves events that have become due from the due index to the fired log, in one operation per
+ * partition. Once that is durable, they are offered to the groups.
  *
  * The wall clock decides, so events never fire early: shard time may be ahead of it after a clock
  * step.
@@ -16,7 +16,10 @@ import { appendFiredLog } from "../topics/fired.ts";
 import { deleteFirstSpans, dueSpanOf } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
 
-/** The limits on the spans and events that one operation fires. The rest fire in the next tick. */
+/**
+ * The limits on the due index rows and events that one operation fires. The rest fire in the next
+ * tick.
+ */
 const SPANS_MAX = 2048;
 const EVENTS_MAX = 16_384;
 /** The delay before firing is retried while the shard rejects writes. */
@@ -91,7 +94,8 @@ export class FiringScheduler {
       partition.nextDue = before;
     });
     if (spans.length === 0) return;
-    // Events must still fire on a full disk, because only acknowledged events can be removed.
+    // Use the disk reserve: events must still fire on a full disk, because only acknowledged events
+    // can be removed.
     tx.useReserve();
     deleteFirstSpans(tx, partition, spans);
     const fired = appendFiredLog(tx, partition, { spans });

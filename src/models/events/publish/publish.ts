@@ -153,9 +153,7 @@ class PartitionBatch implements BlockSource {
     return this.#dues[k] as number;
   }
 
-  /**
-   * Returns the spans of the events that are already due or, if `isDue` is false, of the others.
-   */
+  /** Returns the ranges of events that are already due or, if `isDue` is false, of the others. */
   spans(isDue: boolean): BlockSpan[] {
     const flag = isDue ? 1 : 0;
     return dueSpansOf(this.count, (k) =>
@@ -317,8 +315,8 @@ export class Publisher {
       outcome.storedAt[i] = same.at;
       outcome.partition[i] = number;
       outcome.offset[i] = offset;
-      // If the event is stored anyway, it gets its own receipt, so the oldest original is not
-      // needed.
+      // Stop at the first match if duplicates are stored anyway. Only a refused duplicate needs the
+      // oldest original, for its receipt.
       return knownIds !== "refuse";
     });
     if (this.#expired !== undefined) this.#retire(tx, [hash1, hash2], this.#expired);
@@ -333,7 +331,8 @@ export class Publisher {
     const [hash1, hash2] = hashes;
     const place = { partition: expired.partition.number, offset: expired.offset };
     if (!this.#dedup.remove(hash1, hash2, place.partition, place.offset)) return;
-    // With a `dedupTtlMs` of 0 the event may be unfinished, and lookups by id must still find it.
+    // Keep an unfinished event in the index as a repeat, so that lookups by id still find it. Its
+    // id can have expired if `dedupTtlMs` is 0.
     if (progressOf(tx, expired) !== "finished") this.#dedup.addRepeat(hashes, tx, place);
   }
 
@@ -368,7 +367,10 @@ export class Publisher {
     return undefined;
   }
 
-  /** The second pass: writes the block and its spans, and updates the partition's counters. */
+  /**
+   * The second pass of a publish: writes the block and its due index or fired log entries, and
+   * updates the partition's counters.
+   */
   #store(tx: Transaction, share: PartitionBatch): void {
     const { outcome } = this;
     const { partition, count } = share;
@@ -398,7 +400,8 @@ export class Publisher {
   /** Puts the events that are due later into the due index. */
   #schedule(tx: Transaction, share: PartitionBatch, first: number): void {
     const { partition, count, dueMin } = share;
-    // Equal due times do not imply that all events wait, since shard time may lead the wall clock.
+    // One due index row covers the batch only if no event fires now. Equal due times do not ensure
+    // that, since shard time may lead the wall clock.
     const isOneSpan = share.sameDue && share.dueNow === 0;
     if (isOneSpan) putDueSpan(tx, partition, { due: share.due(0), offset: first, count });
     else {

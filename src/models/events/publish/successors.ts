@@ -52,7 +52,10 @@ export class SuccessorTracker implements Sleeper {
     }
   }
 
-  /** Schedules a check of the id's successor for a later tick, when deliveries and rows agree. */
+  /**
+   * Checks whether the replacement event that waits under this id can become due. The check runs in
+   * a later tick, when in-memory deliveries and stored rows agree.
+   */
   check(topic: Topic, id: string): void {
     if (this.#unchecked.push({ topic, id }) === 1) this.#parts.alarm.setAfter(this, 0);
   }

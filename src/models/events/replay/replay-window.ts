@@ -30,22 +30,27 @@ import type { DueSpan } from "../topics/due-span.ts";
 import { scheduleTime } from "../messages/schedule-time.ts";
 
 export interface WindowLimits {
-  /** The number of spans to keep while zones are read. Up to twice as many are held temporarily. */
+  /**
+   * The number of event ranges to keep while the fired log is read. Up to twice as many are held
+   * temporarily.
+   */
   readonly spansMax: number;
-  /** The number of spans at which a window is large enough to stop reading zones. */
+  /** The number of event ranges at which a window is large enough to stop reading the fired log. */
   readonly spansMin: number;
-  /** The maximum number of spans that one window takes from the due index. */
+  /** The maximum number of event ranges that one window takes from the due index. */
   readonly pendingMax: number;
 }
 
-/** The default limits, with which a window's spans take at most 12 MiB. */
+/** The default limits, with which a replay window takes at most 12 MiB. */
 export const windowLimits: WindowLimits = Object.freeze({
   spansMax: 262_144,
   spansMin: 2048,
   pendingMax: 1024,
 });
 
-/** The number of spans that are examined between two pauses (a few ms of work). */
+/**
+ * The number of event ranges that are examined before the event loop may run (a few ms of work).
+ */
 const SPANS_PER_STEP = 2048;
 
 /** Events with consecutive offsets and the same schedule time, which is called `due`. */
@@ -56,12 +61,14 @@ export interface ReplaySpan extends PartitionDueSpan {
   readonly isPending: boolean;
 }
 
-/** The spans of a window, taken in order. */
+/**
+ * The next part of a replay: a bounded set of event ranges, which take() returns in replay order.
+ */
 export class ReplayWindow {
   /** The position at which the next window starts, or undefined if this is the last window. */
   readonly next: TimePosition | undefined;
   readonly #fired: SpanSet;
-  /** The spans from the due index, in replay order. */
+  /** The ranges of pending events from the due index, in replay order. */
   readonly #pending: readonly PartitionDueSpan[];
   #pendingAt = 0;
   /** The events that were rescheduled to a later time after the window was built. */
@@ -126,7 +133,8 @@ export interface ReplayPlan {
 }
 
 /**
- * Builds the window that follows `after`. The generator pauses often, so `view` must be a snapshot.
+ * Builds the window that follows `after`. The generator often yields to let the event loop run, so
+ * `view` must be a snapshot.
  */
 export function* findReplayWindow(
   view: ReadView,
@@ -152,7 +160,7 @@ export function* findReplayWindow(
   return new ReplayWindow({ fired, pending }, next);
 }
 
-/** The state of a window while its zones are being read. */
+/** The state of a window while zones (sections of the fired log) are being read into it. */
 interface ZoneReading {
   readonly range: ReplayRange;
   readonly fired: SpanSet;
@@ -161,8 +169,8 @@ interface ZoneReading {
 }
 
 /**
- * Reads zones until the window is large enough. Returns the position up to which the collected
- * spans are complete, or undefined if nothing was left out.
+ * Reads zones (sections of the fired log) until the window is large enough. Returns the position up
+ * to which the collected events are complete, or undefined if nothing was left out.
  */
 function* readZones(
   view: ReadView,
@@ -185,8 +193,9 @@ function* readZones(
 }
 
 /**
- * Adds the zone's spans that follow `after`, and narrows the zone's time range to the exact bounds.
- * Returns the number of steps since the last pause.
+ * Adds the events of one zone (a section of the fired log) that follow `after`, and narrows the
+ * zone's time range to the exact bounds. Returns the number of steps since the generator last
+ * yielded.
  */
 function* readZone(
   view: ReadView,

@@ -17,17 +17,17 @@ import type { ReplayRange } from "./replay-range.ts";
 import { firedKeySequence } from "../topics/rows.ts";
 
 /**
- * The bounds for a zone's initial size in spans. One zone of every partition should fit in a
- * window.
+ * The bounds for the initial number of event ranges in a zone (a section of the fired log). One
+ * zone of every partition should fit in a replay window.
  */
 const ZONE_SPANS_MIN = 64;
 const ALL_ZONE_SPANS = 65_536;
-/** The number of rows read between two pauses (about 1 ms of work). */
+/** The number of rows read before the event loop may run (about 1 ms of work). */
 const ROWS_PER_STEP = 1024;
 
 export interface ZoneLimits {
   readonly zonesMax: number;
-  /** The maximum number of spans in a zone before any zones are merged. */
+  /** The maximum number of event ranges in a zone before any zones are merged. */
   readonly zoneSpansMax: number;
 }
 

@@ -61,11 +61,14 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
   #left: number;
   #position: TimePosition | undefined;
   #window: ReplayWindow | undefined;
-  /** The span that is being read, and the next offset to read in it. */
+  /** The range of events that is being read, and the next offset to read in it. */
   #span: ReplaySpan | undefined;
   #nextOffset = 0;
   #slice: ReplayedEvent[] = [];
-  /** The schedule time of the slice's event. In a paced replay, a slice has only one event. */
+  /**
+   * The schedule time of the event that was read ahead. A replay with a `speed` reads only one
+   * event ahead.
+   */
   #sliceTime = 0;
   #sliceAt = 0;
   /** The number of offsets read since the replay last yielded to the event loop. */
@@ -152,7 +155,10 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
     return this.#slice[this.#sliceAt++] as ReplayedEvent;
   }
 
-  /** Reads the next slice or the next window. Returns false at the end of the replay. */
+  /**
+   * Reads the next few events, or builds the next ReplayWindow if the current one is used up.
+   * Returns false at the end of the replay.
+   */
   async #readNextxtSlice(): Promise<boolean> {
     const { clock, reads } = this.#source;
     if (this.#span === undefined && this.#window?.isEmpty !== false) {

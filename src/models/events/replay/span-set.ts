@@ -1,6 +1,7 @@
 /**
- * Keeps the earliest spans of an unordered stream. It uses typed arrays, because a replay keeps
- * several hundred thousand spans. A set has two phases:
+ * Keeps the earliest spans (ranges of consecutive events with one due time) of an unordered stream.
+ * It uses typed arrays, because a replay keeps several hundred thousand spans. A set has two
+ * phases:
  *
  *   collecting   add() appends; at twice the number to keep, the later half is dropped, and
  *                spans later than the kept half are ignored from then on
@@ -13,7 +14,7 @@ import type { TimePosition } from "../changes/pending-merge.ts";
 
 const CAPACITY_MIN = 1024;
 
-/** A due span together with its partition number. */
+/** A range of consecutive events with the same due time, together with its partition number. */
 export interface PartitionDueSpan {
   readonly due: number;
   readonly partition: number;

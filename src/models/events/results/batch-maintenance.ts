@@ -32,7 +32,10 @@ import {
 } from "./batch-rows.ts";
 import type { Outbox, BatchSweepRequest } from "./outbox.ts";
 
-/** The time in a sweep task's key. It is 0, so that sweeps are due immediately. */
+/**
+ * The time in the key of a task that checks a batch's unfinished children. It is 0, so that the
+ * task is due immediately.
+ */
 const SWEEP_AT = 0;
 const EXPIRY_CHECK_MS = { min: 60_000, max: 86_400_000 };
 const WRITE_AGAIN_MS = 1000;
@@ -114,8 +117,8 @@ export class BatchMaintenance implements Sleeper {
   }
 
   /**
-   * Sends a sweep message for the uncounted children of one chunk. Returns false after the last
-   * chunk.
+   * For one chunk of the batch's children, asks their topics' shards to check those that have no
+   * recorded outcome. Returns false after the last chunk.
    */
   #sweep(tx: Transaction, batch: BatchRow, chunk: number): boolean {
     const { namespaceId, number, lastTopicId } = batch;
@@ -134,7 +137,8 @@ export class BatchMaintenance implements Sleeper {
   }
 
   /**
-   * Handles a sweep on the topic's shard: reports missing children, and cancels the rest if asked.
+   * Checks a batch's children on their topic's shard: reports missing children, and cancels the
+   * rest if asked.
    */
   sweepTopic(tx: Transaction, topic: Topic | undefined, sweep: BatchSweepRequest): void {
     const { changes, stateOf, outbox } = this.#parts;
@@ -143,7 +147,8 @@ export class BatchMaintenance implements Sleeper {
     for (const [index, id] of sweep.children) {
       const key = batchKeys.link(topic?.id ?? 0, id);
       const isLinked = readJsonRow<ChildLink>(tx, key)?.[0] === number;
-      // The child has already ended, and the message that reports this is in flight.
+      // Skip a child whose link to the batch is gone: it has already ended, and the message that
+      // reports this is in flight.
       if (!isLinked && topic !== undefined && topic.id <= lastTopicId) continue;
       const state = topic && isLinked ? stateOf(tx, topic, id) : undefined;
       if (topic === undefined || state === undefined || !isUnfinished(state)) {

@@ -41,7 +41,10 @@ export interface BatchRow extends BatchState {
   readonly cancelsRest: boolean;
   /** The highest topic id when the batch was stored. Newer topics contain none of its children. */
   readonly lastTopicId?: number | undefined;
-  /** `at` is the earliest time at which the join may be delivered. */
+  /**
+   * The event that runs after all children have ended. `at` is the earliest time at which it may be
+   * delivered.
+   */
   readonly join: { readonly topic: string; readonly id: string; readonly at: number };
 }
 

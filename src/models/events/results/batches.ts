@@ -106,7 +106,8 @@ export class Batches {
       const topics = this.#publish(tx, chunk, how);
       for (const [at, child] of chunk.entries()) {
         const key = batchKeys.link(must(topics.get(child.topic)).id, child.id);
-        // Check the link too, because a topic without deduplication accepts an id twice.
+        // Reject an id that is already linked to a batch, because a topic without deduplication
+        // accepts an id twice.
         if (tx.get(key) !== undefined) throw idInUse(child);
         tx.put(key, jsonValue([number, must(indexes[from + at])] satisfies ChildLink));
       }
@@ -138,7 +139,8 @@ export class Batches {
     const link = readJsonRow<ChildLink>(tx, key);
     if (link === undefined) return;
     tx.delete(key);
-    // Acknowledgements and cancellations free space, so they must succeed on a full disk.
+    // Use the disk reserve for acknowledgements and cancellations, which free space and so must
+    // succeed on a full disk.
     if (end.state !== "dead" && end.result === undefined) tx.useReserve();
     this.#parts.outbox.send(tx, { kind: "ended", number: link[0], index: link[1], end });
   }
@@ -176,8 +178,8 @@ export class Batches {
 
   #count(tx: Transaction, batch: BatchRow, { index, end }: { index: number; end: ChildEnd }): void {
     const { number } = batch;
-    // A sweep has already counted the child if its topic was deleted while this message was in
-    // flight.
+    // Do not count a child twice. Batch maintenance has already counted it if its topic was deleted
+    // while this message was in flight.
     if (tx.get(batchKeys.end(number, index)) !== undefined) return;
     tx.put(batchKeys.end(number, index), jsonValue(end));
     this.#store(tx, { ...batch, [end.state]: batch[end.state] + 1 });
@@ -195,7 +197,8 @@ export class Batches {
   #release(tx: Transaction, topic: Topic, join: { id: string; at: number }): void {
     const { changes, clock } = this.#parts;
     const places = changes.locationsOf(topic, join.id, tx);
-    // An operator may have cancelled the join, or run it early.
+    // Reschedule the join event only if it still has its placeholder due time. An operator may have
+    // cancelled it, or run it early.
     const held = places.filter(({ partition, offset }) => {
       return findStoredEvent(tx, partition, offset)?.due === HELD_EVENT_DUE_TIME;
     });

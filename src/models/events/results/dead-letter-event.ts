@@ -12,9 +12,9 @@ const SOURCE_TAG = "cronos.topic";
 const ERROR_CHARACTERS_MAX = 1000;
 
 /**
- * Returns the encoded copy, or undefined if the event is itself such a copy, because two topics
- * that name each other would pass it around forever. Throws INVALID_ARGUMENT if the tags do not
- * fit.
+ * Encodes the event that forwards a dead letter to a dead-letter topic. Returns undefined if the
+ * event was itself forwarded, because two topics that name each other would pass it around forever.
+ * Throws INVALID_ARGUMENT if the tags do not fit.
  */
 export function deadLetterEvent(
   { event: bytes, error, failures }: FailedEvent,

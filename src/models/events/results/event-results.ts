@@ -86,7 +86,8 @@ export class EventResults {
     try {
       return void tx.savepoint(() => this.#parts.republish(tx, ref, events));
     } catch (error) {
-      // Rethrow if the copy could be published later, or by a smaller operation.
+      // Rethrow if publishing to the dead-letter topic could succeed later, or in a smaller
+      // operation.
       if (isCronosError(error) && (error.kind === "retry" || "bytes" in error.details)) throw error;
       return this.#notCopied(message, error);
     }

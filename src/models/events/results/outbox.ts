@@ -15,7 +15,9 @@ import type { BatchRow, ChildEnd } from "./batch-rows.ts";
 /** A message to the meta shard, which has the rows of all batches. */
 export type BatchMessage = { readonly number: number } & (
   | { readonly kind: "ended"; readonly index: number; readonly end: ChildEnd }
-  /** Requests a sweep, because children may have ended without a delivery. */
+  /**
+   * Requests a check of the batch's unfinished children, which may have ended without a delivery.
+   */
   | { readonly kind: "recheck" }
   /** The reply to a "probe" message. */
   | { readonly kind: "probed"; readonly isKnown: boolean }
@@ -69,8 +71,8 @@ export class Outbox {
     const { catalog, isMeta, receive } = this.#parts;
     const ref = "topic" in message ? topicRef(message.namespaceId, message.topic) : undefined;
     const isHere = ref === undefined || catalog.find(ref)?.isWhole !== false;
-    // Only the meta shard handles messages directly. Elsewhere a prepared transaction may hold the
-    // topic.
+    // Only the meta shard handles messages directly. Other shards store them, because a prepared
+    // cross-shard transaction may be using the topic.
     if (isHere && isMeta()) return receive(tx, message);
     this.#last = (this.#last ?? readLastOffset(lastOutboxKey(tx) ?? keyU48(0))) + 1;
     tx.put(outboxPrefix + keyU48(this.#last), jsonValue(message));

@@ -60,7 +60,8 @@ export function idBlockNeededUntil(view: ReadView, { partition, block, now }: Id
   }
   for (const group of partition.positions) {
     if (group.ephemeral || !group.hasRowsIn(view, offsets)) continue;
-    // Round to the interval, so that the checks that each restart adds for a block share one row.
+    // Round the next check's time up to the interval, so that scheduling it again after a restart
+    // overwrites the same row.
     const intervalMs = Math.max(dedupTtlMs, CHECK_INTERVAL_MS_MIN);
     return now - (now % intervalMs) + intervalMs;
   }
@@ -74,7 +75,8 @@ export function scheduleIdBlockCheck(
   at: number,
 ): void {
   if (firstScanAt(partition, block) > now) return;
-  // A very long `dedupTtlMs` does not fit in the key. Such a block is rechecked after each restart.
+  // Schedule no check if a very long `dedupTtlMs` makes the time too large for the row key. Such a
+  // block is rechecked after each restart.
   if (at >= 2 ** 48) return;
   const key = checksPrefix(partition) + keyU48(at) + keyU48(block.firstOffset);
   tx.reserve(key, 4).writeUInt32LE(block.count);
@@ -91,7 +93,8 @@ export function removeIds(
   { from, now }: { readonly from: number; readonly now: number },
 ): RemovedIds {
   const { checks, blocks, ...progress } = blocksToExamine(tx, partition, { from, now });
-  // On a full disk, writing a few small check rows must not prevent the removal of other blocks.
+  // Use the disk reserve, so that on a full disk the small rows that schedule later checks do not
+  // prevent the removal of other blocks.
   tx.useReserve();
   for (const key of checks) tx.delete(key);
   let bytes = 0;

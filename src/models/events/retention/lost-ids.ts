@@ -1,8 +1,8 @@
 /**
- * Performs a one-time upgrade of a database from an earlier release. Earlier releases dropped the
- * ids of unfinished events from the dedup index after `dedupTtlMs`, and removed the blocks of
- * retries, parked events and dead letters. Operations by id need both, so this runs before the
- * database accepts requests.
+ * Performs a one-time upgrade of a database from an earlier CronosDB version. Those versions
+ * dropped the ids of unfinished events from the dedup index after `dedupTtlMs`, and removed the
+ * blocks of retries, parked events and dead letters. Operations by id need both, so this runs
+ * before the database accepts requests.
  *
  * The row that marks the upgrade as complete is written once the restored entries are in segments.
  * Until then, each startup repeats the upgrade.
@@ -80,7 +80,7 @@ function restoreBlocks(shard: Shard, partition: Partition): void {
 
 /** Writes an id-only block for each row's event, like the blocks that retention leaves. */
 function putIdBlocks(tx: Transaction, partition: Partition, rows: readonly Row[]): void {
-  // The database must open on a full disk.
+  // Use the disk reserve, because this runs at startup and the database must open on a full disk.
   tx.useReserve();
   const bytesBefore = partition.bytes;
   tx.onUndone(() => (partition.bytes = bytesBefore));

@@ -169,8 +169,8 @@ export class RetentionRunner implements Sleeper {
     partition: Partition,
     run: { readonly options: RetentionRunOptions; readonly result: Result },
   ): Promise<void> {
-    // Fix the limit now. Following a consumer event by event would rewrite the same block
-    // repeatedly.
+    // Remove only the events that are finished at this moment. Following a consumer event by event
+    // would rewrite the same block repeatedly.
     const rule = { ...this.#rule(topic, run.options), sequenceMax: minSettledSequence(partition) };
     for (let hasMore = true; hasMore && this.#exists(topic);) {
       const removed = await this.#shard.execute((tx) => removeFiredEvents(tx, partition, rule));

@@ -25,12 +25,12 @@ import { scheduleIdBlockCheck, idBlockNeededUntil } from "./id-blocks.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
-/** An operation accepts no more spans once it removes this many events. */
+/** An operation takes on no more events once it removes this many. */
 const OPERATION_EVENTS = 4096;
 /** An operation accepts no more blocks once it rewrites this many bytes. */
 const OPERATION_BYTES = 4 * 1024 * 1024;
 
-/** The conditions under which settled events are removed. */
+/** The conditions under which events that all groups have finished are removed. */
 export interface RetentionRule {
   /** The wall-clock time in Unix ms. Shard time may be ahead of it. */
   readonly now: number;
@@ -54,7 +54,8 @@ export interface RemovalResult {
 }
 
 /**
- * Returns the sequence number before which all groups have settled every event, or 0 for no groups.
+ * Returns the sequence number before which no group needs the partition's fired events any more, or
+ * 0 for no groups.
  */
 export function minSettledSequence(partition: Partition): number {
   let settled = Number.POSITIVE_INFINITY;
@@ -65,7 +66,8 @@ export function minSettledSequence(partition: Partition): number {
 }
 
 /**
- * Counts the fired events that retention must keep: the first unsettled event and all later events.
+ * Counts the fired events that retention must keep: the first event that a group still needs, and
+ * all later events.
  */
 export function countHeldBackEvents(view: ReadView, partition: Partition): number {
   return (
@@ -94,8 +96,8 @@ export function removeFiredEvents(
     let removed = 0;
     let skip = 0;
     for (const span of spans) {
-      // Remove partial spans, so that the finished events of a batch need not wait for its last
-      // event.
+      // Remove just the start of a range if necessary, so that the finished events of a batch need
+      // not wait for its last event.
       const count = Math.min(span.count, settled - span.sequence, rule.offsetMax - span.offset);
       if (count <= 0) break;
       if (!isOld && bytesBefore - removal.bytes <= rule.bytesMax) {
@@ -113,7 +115,8 @@ export function removeFiredEvents(
     if (removed < spans.length) break;
   }
   if (removal.events === 0) return { events: 0, bytes: 0, youngAt };
-  // Use the disk reserve, because the checkpoint may be larger than a few small removed events.
+  // Use the disk reserve, because the partition's checkpoint row, written below, may be larger than
+  // a few small removed events.
   tx.useReserve();
   tx.onUndone(() => {
     partition.bytes = bytesBefore;
@@ -143,14 +146,15 @@ class Removal {
     this.#now = place.now;
   }
 
-  /** Adds a span to remove. Returns false if the operation is already full. */
+  /** Adds a range of events to remove. Returns false if the operation is already full. */
   add({ offset, count }: FiredSpan): boolean {
     if (this.events >= OPERATION_EVENTS) return false;
     const isFull = this.#rewrittenBytes >= OPERATION_BYTES;
     if (isFull && this.#last?.holds(offset) !== true) return false;
     this.events += count;
     const end = offset + count;
-    // A span covers several blocks if its block was split; see edited-block.ts.
+    // Loop, because a range of events covers several blocks if its block was split; see
+    // edited-block.ts.
     for (let at = offset; at < end;) {
       const removal = this.#removalAt(at);
       const next = Math.min(end, removal?.endOffset ?? at + 1);

@@ -18,8 +18,8 @@ import type { ScheduleDefinition } from "./schedule.ts";
 /** An occurrence of a `skip` schedule that is this late is dropped. */
 export const MISSED_AFTER_MS = 1000;
 /**
- * A gap this long is not treated as downtime. It means that the clock had not been set, as on a
- * board without a battery, so the instants since 1970 were not missed.
+ * A schedule that is overdue by this much is not treated as having missed runs. The clock had not
+ * been set, as on a board without a battery, and showed 1970.
  */
 export const DOWNTIME_MS_MAX = 10 * 366 * 86_400_000;
 /**
@@ -46,8 +46,8 @@ export function dueOccurrences(schedule: ScheduleWithNextRun, now: number): DueO
   if (nextAt === undefined || nextAt > now) return { occurrences: [], next: nextAt };
   const isClockSet = now - nextAt < DOWNTIME_MS_MAX;
   if (schedule.missed === "fire-all" && isClockSet) return everyMissed(schedule, nextAt, now);
-  // `nextAt` may be later than the rule's last instant if the zone's rules changed since it was
-  // stored.
+  // Never go back before `nextAt`, which may be later than the rule's last instant if the time
+  // zone's rules changed since it was stored.
   const newest = Math.max(nextAt, lastInstant(schedule, now) ?? nextAt);
   const isDropped = schedule.missed === "skip" && now - newest >= MISSED_AFTER_MS;
   return { occurrences: isDropped ? [] : [newest], next: nextInstant(schedule, now) };

@@ -117,7 +117,8 @@ export class OverlapCheck {
   /** Returns how long the group has had no worker, or -1 if it has one. */
   #absentMs(group: Group): number {
     if (group.members.size > 0) return -1;
-    // A delivered event implies a worker, because an EVENT.TAKE client is no member while it works.
+    // Treat a delivered event as proof of a worker, because a client that polls with EVENT.TAKE is
+    // not a group member while it handles the event.
     for (const at of group.partitions.values()) if (at.lag > at.waiting) return -1;
     const { lastRebalanceAt, acknowledgedAt = 0 } = group;
     return this.#msSince(Math.max(this.#openedAt, lastRebalanceAt, acknowledgedAt));

@@ -103,7 +103,8 @@ export class ScheduleCorrector implements Sleeper {
     try {
       return correctStoredSchedule(tx, key, this.#options.clock.now());
     } catch (error) {
-      // A time zone that this Node version does not know is reported when the schedule is due.
+      // Skip a schedule whose time zone this Node version does not know. The error is reported when
+      // the schedule is due.
       if (isCronosError(error, "INVALID_ARGUMENT")) return undefined;
       throw error;
     }

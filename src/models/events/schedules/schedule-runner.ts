@@ -45,7 +45,8 @@ const FAULT_RETRY_MS = 60_000;
 
 export interface ScheduleRunnerOptions {
   /**
-   * Wakes a sleeper at or soon after a wall-clock time. Setting a new time replaces the old time.
+   * Calls an object's wake() at or soon after a wall-clock time. Setting a new time replaces the
+   * old time.
    */
   readonly alarm: {
     set(sleeper: Sleeper, at: number): void;
@@ -85,7 +86,8 @@ class Entry implements Sleeper {
   /** Whether the schedule is waiting or running, in which case its alarm must not be set. */
   isAwake = false;
   /**
-   * The time of the wake-up. Lateness is measured here, so time spent in the queue does not count.
+   * The time at which the alarm fired. Lateness is measured at this time, so waiting in the queue
+   * does not count.
    */
   wokenAt = 0;
   readonly #onWake: (entry: Entry) => void;
@@ -297,7 +299,7 @@ export class ScheduleRunner {
     const topicId = scheduleKeyTopic(entry.key);
     if (this.#options.isClosed?.(topicId) === true) return 0;
     const taken = publishDueOccurrences(tx, entry.key, {
-      // The clock may have been set back since the wake-up.
+      // Use the earlier time, because the clock may have been set back since the alarm fired.
       now: Math.min(entry.wokenAt, clock.now()),
       publishedAt: clock.now(),
       publish: (events) => publish(tx, events, topicId),

@@ -237,7 +237,8 @@ export function publishExtraOccurrence(
   const schedule = getStored(tx, key, name);
   const { progress } = schedule;
   const runs = progress.runs + 1;
-  // The id is already in use only if a schedule of this name was deleted in the same millisecond.
+  // Try higher numbers until the event id is new. It is taken only if a schedule of this name was
+  // deleted in the same millisecond.
   for (let number = runs; ; number++) {
     const event = extraOccurrenceEvent(schedule, { now, number });
     const { published, partition, offset } = publish([event]);

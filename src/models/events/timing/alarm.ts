@@ -1,6 +1,6 @@
 /**
- * Wakes sleepers at their times: one timing wheel for all of them, and one timer of the clock for
- * the earliest. There is no periodic tick.
+ * Calls wake() on registered objects at their requested times. One timing wheel holds all of them,
+ * and one timer is set for the earliest. There is no periodic tick.
  */
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import { TimingWheel } from "./timing-wheel.ts";

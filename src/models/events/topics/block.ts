@@ -135,7 +135,10 @@ export class Block {
   }
 }
 
-/** Groups `count` events into due spans. Events for which `dueOf` returns -1 are skipped. */
+/**
+ * Groups `count` events into ranges of consecutive events with the same due time. Events for which
+ * `dueOf` returns -1 are skipped.
+ */
 export function dueSpansOf(count: number, dueOf: (position: number) => number): BlockSpan[] {
   const spans: BlockSpan[] = [];
   for (let k = 0; k < count;) {

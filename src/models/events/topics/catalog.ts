@@ -47,7 +47,7 @@ export class Catalog {
    * shard, which cannot create topics.
    */
   firstGroupId: number | undefined;
-  /** Called before an operation is refused because the topic is closed. */
+  /** Called before an operation is refused because the topic is on another shard or is moving. */
   onRemote: (topic: Topic) => void = () => {};
   /** The topics of the namespace "global", by name. */
   readonly #topics = new Map<string, Topic>();

@@ -1,6 +1,7 @@
 /**
- * Reads and writes the due index, which lists the spans of pending events by due time. An event is
- * pending if and only if a span of this index contains it.
+ * Reads and writes the due index, which lists pending events by due time. Each row is a span: a
+ * range of consecutive offsets with one due time. An event is pending if and only if a span of this
+ * index contains it.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU48 } from "../../../base/key.ts";
@@ -54,7 +55,8 @@ export function dueSpanOf([key, value]: Row): DueSpan {
 }
 
 /**
- * Returns the span that contains the event, or undefined if it is not pending with this due time.
+ * Returns the due index entry that contains the event, or undefined if it is not pending with this
+ * due time.
  */
 export function findDueSpan(
   view: ReadView,

@@ -1,7 +1,10 @@
 /** Defines due spans: runs of events with consecutive offsets and the same due time. */
 import { TimeHistogram } from "./time-counts.ts";
 
-/** A span in the due index, or about to fire. */
+/**
+ * A range of events with consecutive offsets and the same due time, in the due index or about to
+ * fire.
+ */
 export interface DueSpan {
   readonly due: number;
   /** The offset of the first event. */
@@ -9,7 +12,9 @@ export interface DueSpan {
   readonly count: number;
 }
 
-/** A span in the fired log. Its events also have consecutive sequence numbers. */
+/**
+ * A range of events in the fired log, whose sequence numbers are consecutive like their offsets.
+ */
 export interface FiredSpan extends DueSpan {
   /** The sequence number of the first event. */
   readonly sequence: number;

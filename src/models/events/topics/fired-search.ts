@@ -27,7 +27,8 @@ export function findFiredSpan(
   partition: Partition,
   event: FiredEventKey,
 ): FiredSpan | undefined {
-  // No event fires before it is due, and rows are in the order of the times of firing.
+  // Start at the first row that fired at or after the event's due time. No event fires before it is
+  // due, and rows are in firing order.
   const log = { low: firstFiredSequence(view, partition), high: partition.nextSequence };
   const from = firstSequenceSince(view, partition, { ...log, time: event.due });
   const found = searchBacklog(view, partition, { event, from });
@@ -40,7 +41,10 @@ export function findFiredSpan(
   return undefined;
 }
 
-/** Returns the span that contains `offset`, if that is `near` or is in the row of the next span. */
+/**
+ * Returns the fired log entry that contains `offset`, looking only at the entry `near` and at the
+ * row that holds the entry after it.
+ */
 export function findFiredSpanNear(
   view: ReadView,
   partition: Partition,

@@ -8,9 +8,14 @@ import type { FiredSpan } from "./due-span.ts";
 
 /** A consumer group's state in one partition, which receives the events that fire there. */
 export interface GroupPartitionState {
-  /** Receives fired spans once they are durable, in the order of their sequence numbers. */
+  /**
+   * Receives ranges of fired events once they are durable, in the order of their sequence numbers.
+   */
   offer(spans: readonly FiredSpan[]): void;
-  /** The sequence number before which all events are settled. */
+  /**
+   * The sequence number before which all events are acknowledged or copied to retry, parked or dead
+   * letter rows.
+   */
   readonly settledSequence: number;
   /** The number of fired events that wait for a delivery or a retry. */
   readonly waiting: number;
@@ -21,8 +26,9 @@ export interface GroupPartitionState {
   /** Stops further deliveries of an event that `tx` cancels. */
   cancel(tx: Transaction, event: FiredEventLocation): void;
   /**
-   * Makes the group skip the rescheduled copy, at `offset`, of an event that it has finished. If
-   * the original was before the group's start position, the copy is still delivered.
+   * Rescheduling a fired event publishes it again, at `offset`. This makes a group that has
+   * finished the original skip the new event, unless the original was before the group's start
+   * position.
    */
   leaveOut(tx: Transaction, event: FiredEventLocation, offset: number): void;
   /** Yields the rows of the group's retries and parked events. */

@@ -23,7 +23,10 @@ export class LongReads {
     this.#clock = clock;
   }
 
-  /** Runs `read` on a snapshot of the durable state; it should pause every few ms. */
+  /**
+   * Runs `read` on a snapshot of the durable state. It should await `pause` every few ms, to let
+   * the event loop run.
+   */
   async run<T>(read: (view: Snapshot, pause: Pause) => Promise<T>): Promise<T> {
     this.checkOpen();
     const view = this.#shard.snapshot();
@@ -36,7 +39,10 @@ export class LongReads {
     }
   }
 
-  /** Makes every read fail at its next pause; resolves when all snapshots are released. */
+  /**
+   * Makes every read fail when it next yields to the event loop; resolves when all snapshots are
+   * released.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     if (this.#running > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));

@@ -198,12 +198,12 @@ export function dueIndexPrefix(topicId: number, partition: number): Key {
   return duePrefix + keyU32(topicId) + keyU16(partition);
 }
 
-/** Returns the due time of the span with this key. */
+/** Reads the due time from the key of a due index row. */
 export function dueKeyTime(key: Key): number {
   return readKeyU48(key, PARTITION_KEY_LENGTH);
 }
 
-/** Returns the first offset of the span with this key. */
+/** Reads the first event's offset from the key of a due index row. */
 export function dueKeyOffset(key: Key): number {
   return readKeyU48(key, PARTITION_KEY_LENGTH + 6);
 }
@@ -391,7 +391,10 @@ export function ratesPrefix(topicId: number, groupId: number): Key {
   return ratePrefix + keyU32(topicId) + keyU32(groupId);
 }
 
-/** Returns the key prefix of the marks of blocking dead letters, in one partition or in all. */
+/**
+ * Returns the key prefix of the rows that record which dead letters block their keys, in one
+ * partition or in all.
+ */
 export function blockersPrefix(topicId: number, groupId: number, partition?: number): Key {
   const prefix = blockerKind + keyU32(topicId) + keyU32(groupId);
   return partition === undefined ? prefix : prefix + keyU16(partition);

@@ -1,11 +1,14 @@
 /**
- * A histogram over time with bounded memory. Its slots are one millisecond wide while there are few
- * distinct times, and then widen to a second, a minute and so on.
+ * A histogram over time with bounded memory. Its intervals are one millisecond wide while there are
+ * few distinct times, and then widen to a second, a minute and so on.
  */
 
-/** The possible slot widths. Each width divides the next, so slots can be merged exactly. */
+/**
+ * The possible widths of the histogram's intervals. Each width divides the next, so intervals can
+ * be merged exactly.
+ */
 const WIDTHS_MS = [1, 1e3, 6e4, 6e5, 36e5, 864e5, 864e7, 864e9] as const;
-/** The maximum number of slots, which is enough for a month of one-minute slots. */
+/** The maximum number of histogram intervals, which is enough for a month at one per minute. */
 const SLOTS_MAX = 50_000;
 
 /** A time range for which only the total count is known. */
@@ -17,7 +20,7 @@ export interface TimeSlot {
 
 export class TimeHistogram {
   #level = 0;
-  /** The count of each slot, keyed by floor(time / width). */
+  /** The count of each interval, keyed by floor(time / width). */
   #counts = new Map<number, number>();
 
   /** Adds `count` at the given time. A negative count removes items. */
@@ -31,8 +34,8 @@ export class TimeHistogram {
   }
 
   /**
-   * Adds the counts to the bins between the edges. Slots that straddle an edge are not added, but
-   * are returned.
+   * Adds the counts to the bins between the edges. Intervals that straddle an edge are not added,
+   * but are returned.
    */
   addTo(edges: readonly number[], bins: number[]): TimeSlot[] {
     const cut: TimeSlot[] = [];
@@ -76,7 +79,10 @@ export function binOf(edges: readonly number[], time: number): number {
   return low - 1;
 }
 
-/** Distributes a slot's count over the bins that it overlaps, assuming evenly distributed times. */
+/**
+ * Distributes an interval's count over the bins that it overlaps, assuming evenly distributed
+ * times.
+ */
 export function distributeOverBins(slot: TimeSlot, edges: readonly number[], bins: number[]): void {
   const { from, to, count } = slot;
   if (count === 0) return;

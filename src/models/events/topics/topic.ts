@@ -62,7 +62,7 @@ export function checkTopicSettings(settings: Partial<TopicSettings>): void {
 export interface FailurePolicy {
   /** Overrides the topic's maxAttempts and retryBackoffMs. An event's own policy overrides both. */
   readonly retry?: Retry | undefined;
-  /** Gets exactly one copy of each dead letter. */
+  /** The topic that gets exactly one copy of each dead letter. */
   readonly deadLetterTopic?: string | undefined;
 }
 
@@ -84,7 +84,7 @@ export interface TopicRow extends TopicSettings {
   readonly priorities?: readonly number[];
   /** Set while the topic exists only because a consumer subscribed to it. */
   readonly awaited?: ProvisionalTopicState;
-  /** Set while the topic is closed on this shard. See Topic.away. */
+  /** Set while the topic is on another shard or is moving. See Topic.away. */
   readonly away?: number | undefined;
   /** `homes`, `held` and `keyless` store the corresponding fields of `Topic`. */
   readonly homes?: readonly number[] | undefined;
