@@ -3,7 +3,7 @@
  *
  *   open ── hold() ──> paused ── readAt(index) ──> applies up to `index`, is read ──> open
  *
- * The gate opens by itself after a timeout, in case the leader has failed.
+ * The follower resumes by itself after a timeout, in case the leader has failed.
  */
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
@@ -17,8 +17,8 @@ export class ApplyGate {
   #timer: Timer | undefined;
   #wakeFollower: (() => void) | undefined;
   /**
-   * Called with true when the follower reaches the limit, or with false if the gate opens before
-   * that.
+   * Called with true when the follower reaches the record that readAt() waits for, or with false if
+   * the pause ends before that.
    */
   #reader: ((isThere: boolean) => void) | undefined;
 

@@ -4,7 +4,10 @@
  */
 import { shardNumbers, META_SHARD } from "./slot-map.ts";
 
-/** With one replica, trimmed records would be on a single disk. JetStream allows five copies. */
+/**
+ * The bounds on the number of replicas per shard. With only one, records that were trimmed from the
+ * log would survive on a single disk. JetStream allows at most five copies of a stream.
+ */
 export const REPLICAS_MIN = 2;
 export const REPLICAS_MAX = 5;
 
@@ -19,7 +22,10 @@ export type ShardHolders = readonly (readonly string[])[];
 export interface ReplicaAssignment {
   /** The number of nodes that store each shard. If omitted, every node stores every shard. */
   readonly replicas?: number | undefined;
-  /** A shard has more than `replicas` holders while one of its replicas moves. */
+  /**
+   * The nodes that store each shard. A shard has more than `replicas` of them while one of its
+   * replicas moves.
+   */
   readonly holders?: ShardHolders | undefined;
 }
 

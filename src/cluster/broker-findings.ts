@@ -83,7 +83,10 @@ export interface BrokerFinding {
 
 /** The oldest NATS version that has all features that the log uses. */
 const VERSION_MIN = [2, 9];
-/** On 2.9.10, tests with network partitions lost an acknowledged write and stopped elections. */
+/**
+ * The oldest NATS version that is not reported as unsafe. On 2.9.10, tests with network partitions
+ * lost an acknowledged write and stopped elections.
+ */
 const VERSION_AFTER_UNSAFE = [2, 10];
 /** The oldest NATS version that can sync a record to disk before acknowledging it. */
 const VERSION_SYNCS = [2, 15];
@@ -167,9 +170,9 @@ function fewCopies({ streams }: BrokerFacts): BrokerFinding | undefined {
 }
 
 /**
- * Returns the servers that have an outdated copy and are not in --cluster. That can be determined
- * only if all listed servers respond. Copies that are behind count too, because NATS does not
- * report a killed server as offline at first.
+ * Returns the servers that have an outdated copy of a stream and are not in --cluster. That can be
+ * determined only if all listed servers respond. Copies that are behind count too, because NATS
+ * does not report a killed server as offline at first.
  */
 function formerServers({ servers, streams }: BrokerFacts): string[] {
   const names = servers.map(({ says }) => says?.name);

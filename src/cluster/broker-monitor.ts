@@ -39,7 +39,8 @@ export async function readMonitoringPort(
     readJson(`${url}/jsz?accounts=true&streams=true`, timeoutMs),
   ])) as [Varz | undefined, Jsz | undefined];
   const { server_name: name, jetstream } = varz ?? {};
-  // Without this data, the report says that the sync setting is not verified.
+  // Treat a response without a server name or JetStream settings as no response. The sync setting
+  // is then reported as not verified.
   if (typeof name !== "string" || !jetstream?.config) return undefined;
   const streams = jsz?.account_details?.flatMap((account) => account.stream_detail ?? []) ?? [];
   return { name, syncsAlways: jetstream.config.sync_always === true, streams };

@@ -89,7 +89,7 @@ export async function brokerReport(
   // Use the sequences from the monitoring ports. A stream's leader knows only its own sequence, and
   // may report a stalled copy as current.
   const streams = names.flatMap((stream, at): StreamCopies | [] => {
-    // The "-parts" stream exists only after the first large record.
+    // Leave out a missing "-parts" stream, because it is created only with the first large record.
     if (stream.endsWith("-parts") && led[at] === undefined) return [];
     const view = led[at] ?? {
       ...agreed[at],

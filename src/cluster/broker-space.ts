@@ -25,8 +25,8 @@ import { NatsPeers } from "./nats-peers.ts";
 import { probeFreeBytes } from "./probe-storage.ts";
 
 /**
- * The interval between probes. It is long because a server that is low on space logs a warning for
- * each probe.
+ * The interval between probes for free space (probe-storage.ts). It is long because a server that
+ * is low on space logs a warning for each probe.
  */
 const PROBE_MS = 600_000;
 
@@ -89,8 +89,8 @@ export class NatsBrokerSpace implements BrokerSpace {
       ...monitors.map((url) => readFreeBytes(url, this.#timeoutMs)),
     ]);
     const known = Math.min(inAccount, ...monitored);
-    // No probe is needed with max_bytes, which the servers reserve, or with a single server, which
-    // recovers from being full.
+    // Skip probing for free space if the stream has max_bytes, because the servers reserve that
+    // space. Also skip it with a single server, which recovers from being full.
     if (config.max_bytes > 0) return Math.min(known, config.max_bytes - state.bytes);
     if (config.num_replicas === 1 || monitored.some(Number.isFinite)) return known;
     return Math.min(known, await this.#freeOnServers(inAccount < Infinity));
@@ -159,7 +159,8 @@ export class NatsBrokerSpace implements BrokerSpace {
       const account = await (await this.#manager()).getAccountInfo();
       const tier = replicas === 1 ? account.tiers?.R1 : account.tiers?.R3;
       const { limits, storage } = tier ?? account;
-      // The account's limit counts each copy of a message.
+      // Divide by the number of replicas, because the account's limit counts each copy of a
+      // message.
       return limits.max_storage > 0 ? (limits.max_storage - storage) / replicas : Infinity;
     } catch (error) {
       this.#isAccountDenied = isNatsPermissionError(error);

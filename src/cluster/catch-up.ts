@@ -9,7 +9,10 @@ const POLL_MS = 2;
 export interface CatchUpParts {
   readonly peers: Peers;
   readonly clock: Clock;
-  /** The node stops waiting after twice this time, because the leader may have failed. */
+  /**
+   * The request timeout. The follower stops waiting after twice this time, because the leader may
+   * have failed.
+   */
   readonly timeoutMs: number;
 }
 

@@ -17,7 +17,7 @@ import type { NatsPeersOptions } from "./nats-peers.ts";
 
 /** The payload of a probe. It is not JSON, so JetStream rejects the request. */
 const invalidRequest = "permission check";
-/** No node, stream or consumer has this name. */
+/** A placeholder name for the subjects that are probed. No real node, stream or consumer has it. */
 const probeName = "~check";
 
 export const permissionsAdvice =
@@ -69,7 +69,8 @@ function nodeProbes(place: NatsPeersOptions): Probe[] {
     ...own.map((subject): Probe => ({ operation: "subscription", subject })),
     { operation: "publish", subject: `${news}.${probeName}` },
     { operation: "publish", subject: `${news}.${probeName}.streams` },
-    // `allow_responses` permits real replies, but not this probe.
+    // This probe is optional, because the NATS permission `allow_responses` denies it but permits
+    // real replies.
     { operation: "publish", subject: `${inbox}.${probeName}`, isOptional: true },
   ];
 }
@@ -115,7 +116,7 @@ async function deniedOf(connection: NatsConnection, probes: readonly Probe[]): P
     }
   };
   void collect();
-  // Either of these headers prevents a stream from storing the message.
+  // Send each probe with two conditions that cannot be met, so that no stream stores it.
   const unstored = headers();
   unstored.set("Nats-Expected-Stream", probeName);
   unstored.set("Nats-Expected-Last-Sequence", String(Number.MAX_SAFE_INTEGER));
@@ -125,7 +126,8 @@ async function deniedOf(connection: NatsConnection, probes: readonly Probe[]): P
   }
   try {
     await connection.flush();
-    // The violations have arrived; during this second round trip `collect` reads them.
+    // Flush a second time, so that `collect` can read the permission violations that arrived during
+    // the first flush.
     await connection.flush();
   } catch {
     // The connection was lost. Start anyway, since later violations are logged.

@@ -15,8 +15,8 @@ export interface CopySources {
   /** Returns the node to ask for the next page. Throws if there is none. */
   next(): string;
   /**
-   * Returns the newest record of any node. It is the fallback for pages from earlier releases,
-   * which carry no log position.
+   * Returns the highest record index of any node. It is used for pages from older software
+   * versions, which carry no log position.
    */
   newestIndex(): number;
 }
@@ -41,7 +41,9 @@ export async function copyVerifiedRows(
     const node = sources.next();
     const page = await peers.request(node, question);
     const mark = newestRecordOfPage(page);
-    // All pages from one node share a history, so checking the last page covers the earlier ones.
+    // When the source node changes, restart the copy if the pages so far include records that the
+    // log has lost. Checking the last page is enough, because all pages from one node share a
+    // history.
     if (node !== source && hasPages && (await isLost(history.newest))) {
       await copyPlace.write(initialCopyProgress);
       throw new CronosError("UNAVAILABLE", "The rows copied so far include lost records");

@@ -272,8 +272,8 @@ export class ClusterNode {
   }
 
   /**
-   * Hands over before close(), and remains a follower from then on. Returns false if this node was
-   * not the leader.
+   * Hands leadership over before close(), and remains a follower from then on. Returns false if
+   * this node was not the leader.
    */
   async retire(): Promise<boolean> {
     this.#isRetired = true;
@@ -380,7 +380,8 @@ export class ClusterNode {
 
   #become(role: Role): void {
     if (role === this.#role) return;
-    // A node without usable rows still forwards clients and reports its status.
+    // While the node has no usable rows, run its servers on an empty placeholder, so that it still
+    // forwards clients and reports its status.
     if (!lacksRows(role)) this.#stopForwarding?.();
     else if (!lacksRows(this.#role)) this.#stopForwarding = this.#servers.serve(noRows);
     this.#role = role;
@@ -420,7 +421,7 @@ export class ClusterNode {
     });
     const { epoch } = this.#lease.claim;
     try {
-      // The lease may have been lost while the follower was stopping.
+      // Check the lease again, because it may have been lost while the follower was stopping.
       if (this.#isRetired || !this.#lease.isOurs) return;
       if (!(await this.#term.begin(epoch, this.#logSpace.watch(this.#options.log)))) return;
       this.#election.takeoverSucceeded();
@@ -481,8 +482,8 @@ export class ClusterNode {
     const { name, base, peers, addresses = {} } = this.#options;
     const { index, lagMs } = this;
     const isJoining = !this.#rows.mayBeCopied;
-    // A node that is copying rows does not know yet which records it needs, so it holds the whole
-    // log.
+    // A node that is copying rows does not know yet which records it needs, so it reports 0, which
+    // makes the leader retain the whole log.
     const applied = this.#rows.mustCopy ? 0 : this.#holds.oldest(base.appliedIndex);
     const about = { role: this.#reportedRole, lagMs, addresses, isFull: this.#disk.isFull };
     const is = { isJoining, leads: this.#election.leads, differing: this.check.differing };

@@ -37,7 +37,8 @@ export interface ClusterView {
   readonly epoch: number;
   readonly leaseAgeMs: number;
   /**
-   * The nodes whose rows differ from those of the other nodes. Earlier releases omit this field.
+   * The nodes whose rows differ from those of the other nodes. Older software versions omit this
+   * field.
    */
   readonly differing?: readonly string[];
   /** All known nodes, sorted by name. */

@@ -111,7 +111,8 @@ export async function connectNode(
       const { warn: _, ...stream } = ofLease;
       const news = tellers.flatMap(({ lastHeartbeat: lastNews }) => lastNews ?? []);
       const login = place.credentials?.();
-      // getServer() returns an empty string while disconnected.
+      // Fall back to the first server, because getServer() returns an empty string while
+      // disconnected.
       const current = connection.getServer() || must(servers[0]);
       return { ...stream, servers: [current, ...servers], tls, login, news };
     };
@@ -145,7 +146,8 @@ function unreachable(error: unknown, { servers, tls }: NodeConnectionOptions): C
   const advice = tls === undefined ? "" : tlsAdvice(text, tls);
   const hint = advice + loginAdvice(text) + handshakeAdvice(text, tls);
   const problem = `Cannot reach the log of the cluster at ${shown.join(",")}: ${text}${hint}`;
-  // Retrying does not help if a certificate or a password is wrong.
+  // Treat the error as temporary unless a certificate or a password is wrong, which retrying cannot
+  // fix.
   const mayPass = advice === "" && !/authori[sz]ation|authentication/i.test(text);
   const details = { servers: shown, mayPass };
   return new CronosError("UNAVAILABLE", problem, { cause: error, details });

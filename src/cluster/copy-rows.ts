@@ -27,7 +27,7 @@ const WRITE_BYTES = 8 * 1024 * 1024;
 
 const PAUSE_MS_MAX = 1_000;
 
-/** The progress of a copy. */
+/** How far a node has got in copying the rows of other nodes. */
 export interface CopyProgress {
   /** The key at which to resume, or undefined once all ranges are copied. */
   readonly next: Key | undefined;

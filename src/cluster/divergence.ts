@@ -25,14 +25,15 @@ export class DivergenceHandler {
   }
 
   /**
-   * Call this each time the stream is found to differ from the rows. It may set the rows aside and
-   * discard them.
+   * Call this each time the node is found to have records that the log stream has lost. If another
+   * node leads, it saves the local rows in a separate directory, and marks them to be copied again.
    */
   async handle(cause: CronosError): Promise<void> {
     const rows = this.#rows;
     assert(!rows.isChecked, "Rows that have diverged must not be served");
     await rows.flush();
-    // A leader that is ahead of the stream has not noticed the loss yet.
+    // Ignore a leader whose index is beyond the stream's end: it has not yet noticed that the
+    // stream lost records.
     const head = Number(cause.details["head"] ?? Infinity);
     const { live } = this.#members;
     const leader = live.find(({ role, index }) => role === "leading" && index <= head)?.node;
@@ -41,7 +42,7 @@ export class DivergenceHandler {
         "The node rejects requests and keeps its rows, from which the cluster can be rebuilt";
       return this.#report(cause, state);
     }
-    // setAside() copies only the base tree.
+    // All rows must have been flushed, because setAside() copies only the base tree.
     assert(rows.replica.store.frozenCount === 0, "Rows must be on disk before they are set aside");
     const directory = await this.#options.setAside();
     const state = `The node keeps its rows in ${directory} and copies those of ${leader}`;

@@ -15,7 +15,10 @@ const SILENT_MS = 1_500;
  * machine.
  */
 const LATE_MS = 4_000;
-/** The time that such a leader gets to renew after a NATS election, during which it cannot. */
+/**
+ * The time that a running leader gets to renew its lease after a NATS election, during which
+ * renewals are impossible.
+ */
 const RENEWAL_MS = 1_500;
 
 /**

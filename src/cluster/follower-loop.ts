@@ -64,7 +64,8 @@ export class FollowerLoop {
         for (const record of await source.next()) {
           await follower.backpressure();
           for (let held; (held = gate.before(record.index));) await held;
-          // Otherwise a flush could write rows that the saved history does not cover.
+          // The node's history must already include this record, or a flush could write rows that
+          // are newer than the saved history.
           assert(record.index <= (history.newest?.index ?? 0), "Rows must not pass their history");
           follower.apply(record);
           gate.applied();

@@ -6,7 +6,7 @@ import type { ShardReplica } from "./roster.ts";
 import { META_SHARD } from "./slot-map.ts";
 
 export interface LeaderPreferences extends ReplicaAssignment {
-  /** The shards that count as load: the meta shard and the shards that own slots. */
+  /** The shards that count as load: the meta shard and the shards that own hash slots. */
   readonly busy: readonly number[];
   /** The nodes that should not lead any shard. */
   readonly drained: readonly string[];

@@ -30,7 +30,7 @@ export class NodeHistory implements LocalHistory {
     this.#newest = this.#saved = saved;
   }
 
-  /** `stream` is named in errors. */
+  /** Loads the history from `file`. `stream` is the name of the log stream, for error messages. */
   static async open(file: StateFile<RecordIdentity>, stream: string): Promise<NodeHistory> {
     return new NodeHistory(file, stream, await file.read());
   }
@@ -45,7 +45,8 @@ export class NodeHistory implements LocalHistory {
       const ahead = mark.index - newest.index;
       const crc = ahead === 0 ? mark.crc : ahead === 1 ? chain : newest.crc;
       if (crc !== newest.crc) throw divergedHistoryError(this.#stream, newest.index);
-      // After a restart, the records since the last flush are read again.
+      // Ignore a record that was seen before. After a restart, the records since the last flush are
+      // read again.
       if (ahead <= 0) return;
     }
     this.#newest = mark;

@@ -38,8 +38,8 @@ const CLOCK_DRIFT_FACTOR = 1.1;
 /** A gap of this length between successful polls indicates that the lease stream had no leader. */
 const SILENCE_MS = 1_000;
 /**
- * If the stream ends before a known claim for this long, it has lost the claim. A shorter time may
- * only mean that one server lags.
+ * If the lease stream's last sequence stays below that of a known claim for this long, the claim
+ * counts as lost. A shorter time may only mean that one server lags.
  */
 const LOST_MS = 3_000;
 const RELEASE_TRIES = 2;
@@ -166,7 +166,8 @@ export class LeaderLease implements Leadership {
     // The claim was purged or is not readable yet, so leave it to the next poll.
     if (message === null) return;
     const claim = decodeLeaseClaim(message.data);
-    // A stream that lost claims may have grown to the same length again.
+    // Reset if the known sequence now has another process's claim: the stream has then lost claims
+    // and grown to the same length again.
     const { sequence, process } = this.#seen;
     if (lastSequence === sequence && claim.process !== process) this.#reset();
     this.#shortSince = undefined;
@@ -289,7 +290,8 @@ export class LeaderLease implements Leadership {
     const sending = awaitWithTimeout(clock, this.#deadlines.timeoutMs, writing);
     this.#sending = sending.catch(() => undefined);
     const isStored = (await sending) === true;
-    // The sequence may hold another node's claim, or this claim if only the response was lost.
+    // If the claim is not confirmed, read the stream to learn what was stored: another node's
+    // claim, or this claim if only the response was lost.
     if (!isStored) await this.poll().catch(() => undefined);
     return isStored;
   }
@@ -298,8 +300,8 @@ export class LeaderLease implements Leadership {
   async #publish(given: LeaseClaim): Promise<boolean> {
     const { stream, databaseId } = this.#options;
     const claim = { ...given, database: databaseId?.() ?? this.#seen.database };
-    // If the stream has lost claims, a matching sequence would not prove that the previous claim
-    // was seen.
+    // Do not publish while the stream appears to have lost claims. A matching sequence number would
+    // then not prove that this node has seen the previous claim.
     if (this.#shortSince !== undefined) return false;
     assert(claim.epoch >= this.#seen.epoch, "The epoch of the lease must never go back");
     const sequence = this.#seen.sequence + 1;

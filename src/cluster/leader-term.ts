@@ -91,7 +91,7 @@ export class LeaderTerm {
     const { isServing } = this.#parts;
     if (isServing() && to === this.#options.name) return to;
     const next = isServing() ? await this.#findSuccessor(to) : "";
-    // This node may have lost leadership in the meantime.
+    // Check again, because this node may have lost leadership while it waited for a successor.
     if (!isServing()) throw new CronosError("UNAVAILABLE", "This node is not the leader");
     this.#successor = next;
     this.#parts.interrupt();
@@ -131,8 +131,8 @@ export class LeaderTerm {
     try {
       await (leader ?? log)?.close();
     } catch (error) {
-      // The failed leader may still be using the replica, so only a new process can safely
-      // continue.
+      // Stop the node for good. The leader that failed to close may still be using the replica, so
+      // only a new process can safely continue.
       this.#parts.stop();
       throw error;
     } finally {
@@ -153,7 +153,8 @@ export class LeaderTerm {
     const { clock, peers } = this.#options;
     const next = this.#successor;
     this.#successor = undefined;
-    // The lease has expired, and trying to release it would only delay the start of the follower.
+    // If the lease has expired and is unreachable, end it only locally. Trying to release it would
+    // delay the start of the follower.
     if (this.#parts.isLeaseUnreachable() && !this.#lease.isHeld) return this.#lease.end();
     const wasOurs = this.#lease.isOurs;
     await this.#lease.release(next);

@@ -16,8 +16,8 @@ export interface LeaseClaim {
   readonly epoch: Epoch;
   readonly holdMs: number;
   /**
-   * The id of the database. It is absent in a new database's first seconds and in claims of earlier
-   * releases.
+   * The id of the database. It is absent in a new database's first seconds and in claims of older
+   * software versions.
    */
   readonly database?: string | undefined;
 }

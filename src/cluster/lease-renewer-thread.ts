@@ -8,7 +8,8 @@ import type { LeaseRenewal, BackgroundLeaseRenewer } from "./lease-claim.ts";
 import type { LeaseRenewerOptions } from "./nats-lease-renewer.ts";
 
 /**
- * The message that the renewal thread receives with each beat. It is null when the lease has ended.
+ * The message that the renewal thread receives each time the main thread signals that it is
+ * running. It is null when the lease has ended.
  */
 export type LeaseBeatMessage = {
   readonly held: LeaseRenewal;

@@ -52,7 +52,8 @@ export async function leaveCutOffBrokers(
     const better = servers.find((server, at) => server !== current && states[at] === "answers");
     const unreachable = states.filter((state) => state === "unreachable").length;
     onMinority(better === undefined && unreachable > servers.length / 2);
-    // An election may have ended meanwhile, or the client may have moved by itself.
+    // Stay if the connection works again: an election may have ended meanwhile, or the NATS client
+    // may have switched servers by itself.
     if (better === undefined || (await brokers.answers())) continue;
     // Probe again. The other server may be a cut-off stream leader that had not noticed the
     // partition at the first probe.

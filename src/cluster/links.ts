@@ -128,8 +128,8 @@ export class Links {
   }
 
   /**
-   * The name of a node that runs an earlier release, during a rolling upgrade. That node may become
-   * the leader of any shard, so nothing may be stored that it would misread.
+   * The name of a node that runs an older software version, during a rolling upgrade. That node may
+   * become the leader of any shard, so nothing may be stored that it would misread.
    */
   get olderNode(): string | undefined {
     return this.#parts.olderNode?.();
@@ -280,7 +280,8 @@ export class Links {
           this.#announced[shard] = new Set(args[2] as readonly string[] | undefined);
           return this.#up(shard, link);
         }
-        // The dialling side closes a rejected link, so that it receives the reply first.
+        // Only the dialling side closes a rejected link, so that the handshake reply reaches it
+        // first.
         return dialled === undefined ? undefined : link.close();
       },
       closed: () => {

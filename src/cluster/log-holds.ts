@@ -2,8 +2,8 @@
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 
 /**
- * A hold on the cluster's log. The records are retained until release(), within the leader's size
- * limit.
+ * A backup's handle that keeps the cluster's log from being trimmed. The records are retained until
+ * release(), within the leader's size limit.
  */
 export interface HeldLog {
   readonly stream: ShardStream;
@@ -13,7 +13,10 @@ export interface HeldLog {
    * The newest record that is known to be in the log, even if a lagging NATS server reports less.
    */
   readonly newest: number;
-  /** Reads the files of the store. It is present if the log is held on another node. */
+  /**
+   * Reads the store's files from the node that retains the log. It is present only if that is
+   * another node.
+   */
   readonly readStore?: (() => StorePieces) | undefined;
   release(): void;
 }
@@ -40,7 +43,7 @@ export class LogHolds {
     return () => void this.#holds.delete(hold);
   }
 
-  /** Returns the minimum of `index` and the positions of all holds. */
+  /** Returns `index`, or the oldest log position that a backup still needs if that is lower. */
   oldest(index: number): number {
     return Math.min(index, ...Array.from(this.#holds, ({ after }) => after));
   }

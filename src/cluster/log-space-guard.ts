@@ -33,7 +33,9 @@ const BYTES_MIN = 1024 * 1024;
  */
 const MEASURE_MS = 5_000;
 const SENT_BYTES_MIN = BYTES_MIN / 8;
-/** Records must leave an eighth of a limit free, up to this maximum. */
+/**
+ * An eighth of a storage limit, up to this many bytes, is a reserve that log records must not use.
+ */
 const RESERVE_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface LogSpaceGuardParts {
@@ -51,7 +53,10 @@ export interface LogSpaceGuardParts {
 
 export class LogSpaceGuard {
   readonly #parts: LogSpaceGuardParts;
-  /** The size of the logs of all shards at the first refusal. */
+  /**
+   * The combined size of all shards' logs when the NATS servers first rejected a message for lack
+   * of space.
+   */
   #fullAtBytes: number | undefined;
   /** The monotonic time of the next measurement. */
   #dueAtMs = -Infinity;
@@ -121,7 +126,7 @@ export class LogSpaceGuard {
     this.#isBusy = true;
     this.#sentBytes = 0;
     this.#dueAtMs = this.#parts.clock.monotonic() + MEASURE_MS;
-    // After a failure, the next refusal or measurement tries again.
+    // Ignore a failure: the next rejected message or scheduled measurement causes another attempt.
     const ended = (): void => void (this.#isBusy = false);
     this.#freeSpace().then(ended, ended);
   }
@@ -154,20 +159,22 @@ export class LogSpaceGuard {
     const { own, others } = applied();
     const isUrgent = isRefused && this.#refusals.last - this.#refusals.first >= URGENT_AFTER_MS;
     const needed = Math.min(own, ...(isUrgent ? [] : others));
-    // As long as nothing is refused, there is no reason to break a backup of this node.
+    // Keep the records that a backup on this node needs, unless messages are already being
+    // rejected.
     await this.#trim((isRefused ? needed : held(needed)) + 1);
     await this.#measure();
   }
 
   async #measure(): Promise<{ readonly bytes: number; readonly freeBytes: number }> {
-    // The reported size may not include messages that are in flight now or are sent during the
-    // request.
+    // Assume that the stream's reported size includes only the messages that are answered by now.
+    // It may lack those in flight or sent during the request.
     const countedBytes = this.#sentBytes - this.#unansweredBytes;
     const { bytes } = await this.#parts.stream.state();
     const freeBytes = await this.#freeBytes(bytes);
     const reserveBytes = Math.min((bytes + freeBytes) / 8, RESERVE_BYTES_MAX);
     this.#allowedBytes = freeBytes - reserveBytes - (this.#sentBytes - countedBytes);
-    // Measure by volume too, because under load a small limit can be used up between two ticks.
+    // Measure again after this many bytes are sent, because under load a small limit can be used up
+    // between two timed measurements.
     this.#sentBytesMax = Math.max(bytes < BYTES_MIN ? 0 : freeBytes / 8, SENT_BYTES_MIN);
     return { bytes, freeBytes };
   }

@@ -16,8 +16,9 @@ const SILENT_MS = 2_500;
 const KEPT_MS = 3_600_000;
 
 /**
- * Raise this level in a release that writes rows or makes calls that the previous release cannot
- * handle. Such features stay disabled while any node has a lower level (see Links.olderNode).
+ * Raise this level in a software version that writes rows or makes calls that the previous version
+ * cannot handle. Such features stay disabled while any node has a lower level (see
+ * Links.olderNode).
  */
 const FEATURE_LEVEL = 1;
 
@@ -46,7 +47,7 @@ export interface Heartbeat {
   readonly isFull?: boolean;
   /** The nodes whose rows the sender knows to differ (see replica-check.ts). */
   readonly differing?: readonly string[];
-  /** The sender's FEATURE_LEVEL. Release 0.1.0 does not send it. */
+  /** The sender's FEATURE_LEVEL. Version 0.1.0 does not send it. */
   readonly featureLevel?: number | undefined;
 }
 
@@ -107,8 +108,8 @@ export class ClusterMembers {
   }
 
   /**
-   * The name of a node that runs an earlier release, if any. A stopped node counts for an hour,
-   * because it may return.
+   * The name of a node that runs an older software version, if any. A stopped node counts for an
+   * hour, because it may return.
    */
   get olderNode(): string | undefined {
     for (const { node, heardAt, featureLevel = 0 } of this.#members.values()) {

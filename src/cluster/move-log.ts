@@ -83,7 +83,8 @@ async function takeLease(lease: LeaderLease, { own, clock }: MoveLogOptions): Pr
   for (let freeForMs = lease.freeForMs; !(await lease.take(own.headEpoch));) {
     await sleep(clock, TICK_MS);
     await lease.poll();
-    // `freeForMs` grows with time, unless a live leader renews the lease.
+    // Fail if `freeForMs` has not grown since the last poll, which means that a running leader has
+    // renewed the lease.
     if (lease.freeForMs < freeForMs + TICK_MS / 2) throw alreadyLedError(lease.claim.node);
     freeForMs = lease.freeForMs;
   }
@@ -133,7 +134,8 @@ function appendRecord(log: Log, { body, ...record }: LogRecord): Promise<void> {
 async function beginning(own: SegmentLog): Promise<RecordIndexAndCrc> {
   const { first } = own;
   if (first > own.head) {
-    // The log's time is stored in its newest record, so a fully trimmed log needs an empty record.
+    // Append an empty record to a fully trimmed log, because only a record can carry the log's time
+    // into the stream.
     const { headTime: time, headEpoch: epoch } = own;
     await own.append({ index: first, time, epoch, chunks: [] });
   }

@@ -5,15 +5,15 @@ import { CronosError } from "../base/errors.ts";
 import type { StreamAdmin } from "./stream-reconciler.ts";
 
 /**
- * The timeout of a change. It is long because the servers must agree on the change before they
- * respond.
+ * The timeout for changing a stream. It is long because the servers must agree on the change before
+ * they respond.
  */
 const CHANGE_MS_MAX = 10_000;
 
 export function natsStreamAdmin(connection: NatsConnection): StreamAdmin {
   const timeout = CHANGE_MS_MAX;
   return {
-    // The client library has no method for this request.
+    // Send the raw JetStream request, because the client library has no method for it.
     async replaceCopy(stream, peer) {
       const subject = `$JS.API.STREAM.PEER.REMOVE.${stream}`;
       const answer = await connection.request(subject, JSON.stringify({ peer }), { timeout });

@@ -23,8 +23,9 @@ export interface NodeState {
    */
   readonly stopped?: ShutdownPosition;
   /**
-   * The newest record of each shard after the shards were aligned to a consistent cut. Only shard
-   * 0's file has it. It is valid while the directory has exactly these shards at these records.
+   * The newest record of each shard after all shards were brought to mutually consistent log
+   * positions (align-shards.ts). Only shard 0's file has it. It is valid while the directory has
+   * exactly these shards at these records.
    */
   readonly cut?: readonly number[];
   /**

@@ -105,11 +105,12 @@ export class NodeRows {
     const now = this.#options.clock.monotonic();
     const last = this.#persisted;
     if (index === last.index || now < last.at + PERSIST_MS || this.#isPersisting) return;
-    // While the disk cannot keep up, one more small memtable would only make writers wait.
+    // Skip the flush while frozen memtables are still waiting for the disk. One more small memtable
+    // would only make writers wait.
     if (owner?.flush === undefined || this.replica.store.frozenCount > 0) return;
     this.#isPersisting = true;
     this.#persisted = { index, at: now };
-    // The owner reports a failure and tries again.
+    // Ignore a failed flush here, because the leader or follower reports it and tries again.
     const ended = (): void => void (this.#isPersisting = false);
     owner.flush().then(ended, ended);
   }

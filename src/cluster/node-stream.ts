@@ -80,14 +80,17 @@ export class NodeStream extends Duplex implements ConnectionEndpoints {
   readonly localAddress: string | undefined;
   readonly localPort: number | undefined;
   readonly clientState: object | undefined;
-  /** Whether the other end has called allowReturn(). */
+  /**
+   * Whether the other end can take its forwarded client connection back, which it announces with
+   * allowReturn().
+   */
   isReturnable = false;
   /**
-   * The client that the other end has returned with returnClient(). It is set before the "end"
-   * event.
+   * The client connection that the other end has handed back with returnClient(). It is set before
+   * the "end" event.
    */
   returned: SuspendedClient | undefined;
-  /** The data of a returned client that has arrived so far. */
+  /** The data received so far for a client connection that is being handed back. */
   #returning: Buffer[] | undefined;
   readonly #options: NodeStreamOptions;
   /** The counts of sent and received frames. They detect a lost frame, which breaks the stream. */
@@ -164,7 +167,8 @@ export class NodeStream extends Duplex implements ConnectionEndpoints {
       case "open":
       case "reset":
         this.#isReset = true;
-        // If the server has ended the stream gracefully, its last replies must still be read.
+        // If the server has ended the stream gracefully, destroy it only after its last replies
+        // have been read.
         if (this.isOurs && this.#hasEnded && !this.readableEnded) {
           this.once("end", () => this.destroy());
         } else
@@ -197,7 +201,8 @@ export class NodeStream extends Duplex implements ConnectionEndpoints {
   }
 
   /**
-   * Returns the client to the other end, together with all data that is unread or still in flight.
+   * Hands the forwarded client connection back to the other end, together with all data that is
+   * unread or still in flight.
    */
   returnClient(): Promise<void> {
     this.write(nothing, () => {
@@ -303,7 +308,8 @@ function isCounted(kind: FrameKind): boolean {
 }
 
 /**
- * Decodes a returned client. Malformed data gives undefined, which simply closes the connection.
+ * Decodes a client connection that was handed back. Malformed data gives undefined, which simply
+ * closes the connection.
  */
 function readReturned(bytes: Buffer): SuspendedClient | undefined {
   const end = bytes.indexOf("\n");

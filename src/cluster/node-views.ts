@@ -14,9 +14,11 @@ export function nodeViews(
     // The lag of a node that is down grows with the time since its last heartbeat.
     const lagMs = (other.lagMs ?? 0) + (isLive ? 0 : other.silentMs);
     const { addresses = {} } = other;
-    // The leader has all records, even if its last heartbeat is older than a follower's.
+    // Show the leader at the newest index. It has all records, even if its last heartbeat is older
+    // than a follower's.
     const index = leads === true && isLive && name === leader ? newest : other.index;
-    // A former leader's last heartbeat may predate the takeover.
+    // Show a node that claims to lead without the lease as paused. Its last heartbeat may predate
+    // another node's takeover.
     const shown = role === "leading" && name !== leader ? "paused" : role;
     const recordsBehind = Math.max(0, newest - index);
     const about = { index, recordsBehind, lagMs, addresses, isFull };

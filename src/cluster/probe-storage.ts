@@ -60,7 +60,8 @@ async function fits(probe: StorageProbe, bytes: number): Promise<boolean | undef
     if (!(error instanceof JetStreamApiError) || error.code === electingCode) throw error;
     return error.code === noPeersCode ? !error.message.includes("insufficient storage") : undefined;
   }
-  // The empty stream is harmless if it cannot be deleted.
+  // Delete the stream that the probe has created. Ignore a failure, because an empty stream is
+  // harmless.
   await streams.delete(name).catch(() => undefined);
   return undefined;
 }

@@ -121,7 +121,8 @@ export class ReplicaCheck {
     if (request.kind !== "hash") return undefined;
     const hash = (): string => {
       const { index, view } = must(this.#parts.followed());
-      // A hash of another record would raise a false alarm.
+      // The follower must be at the requested record, or its hash would falsely report differing
+      // rows.
       assert(index === request.index, "The gate must hold the follower at the compared record");
       return hashRange(view, request.start).hash;
     };
@@ -162,7 +163,8 @@ export class ReplicaCheck {
     );
     const wanted = Math.max(0, ...Array.from(held.values(), Number));
     const until = clock.monotonic() + timeoutMs;
-    // A follower may apply a record before the leader receives its acknowledgement.
+    // Wait until the leader has reached every paused follower's record. A follower may apply a
+    // record before the leader learns that it is durable.
     while (this.#rows().index < wanted && clock.monotonic() < until) await sleep(clock, POLL_MS);
     const { index, view } = this.#rows();
     const asking = this.#askAll([...held.keys()], { kind: "hash", index, start });
@@ -204,8 +206,8 @@ export class ReplicaCheck {
 }
 
 /**
- * Prefixes a response with "=" to distinguish it from earlier releases, which answer every request
- * with their node name.
+ * Prefixes a response with "=" to distinguish it from older software versions, which answer every
+ * request with their node name.
  */
 async function marked(answer: () => Promise<string | number>): Promise<string> {
   return `=${await answer()}`;

@@ -80,7 +80,10 @@ class Step {
     return new Set(leading.map(({ epoch }) => epoch)).size > 1;
   }
 
-  /** An empty replica must not stand in for a shard whose data is only on nodes that are down. */
+  /**
+   * Returns whether a shard can get a new replica: it must have a leader to copy from, or no data.
+   * An empty replica must not stand in for data that is only on nodes that are down.
+   */
   #canBeCopied(shard: number): boolean {
     return shard >= this.#wishes.stored || findShardLeader(this.#running, shard) !== undefined;
   }
@@ -107,7 +110,10 @@ class Step {
     }
   }
 
-  /** Starts a move that a drain or a pin requires. Returns whether it started one. */
+  /**
+   * Starts a replica move that is needed because a node is drained or the shard is pinned to a
+   * node. Returns whether it started one.
+   */
   #moveOnRequest(shard: number): boolean {
     const isDraining = this.#of(shard).some((node) => this.#wishes.drained.includes(node));
     const pin = this.#pinOf(shard);
@@ -140,7 +146,7 @@ class Step {
     const hasRows = new Set(this.#replicasOf(shard).map(({ node }) => node));
     const able = [...this.#nodes.values()]
       .filter(({ role, isFull }) => (role === "following" || role === "leading") && isFull !== true)
-      // An earlier release never reports that it has caught up.
+      // Skip nodes with an older software version, which never report that they have caught up.
       .filter(({ isCurrent }) => isCurrent !== undefined)
       .map(({ node }) => node)
       .filter((node) => !holders.includes(node) && !drained.includes(node));

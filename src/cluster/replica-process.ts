@@ -165,7 +165,8 @@ export class ReplicaProcess {
       findShardLeader(all, shard) ??
       all[0];
     if (source !== undefined) return source.node;
-    // The shard's local process may have just started, and not be on the roster yet.
+    // Fall back to this node if the shard is assigned to it. Its process may have just started, and
+    // not have sent a heartbeat yet.
     if (isHolder(this.assignment ?? {}, shard, name)) return name;
     throw new CronosError("UNAVAILABLE", `No running node has shard ${shard}`);
   }
@@ -237,8 +238,8 @@ export class ReplicaProcess {
   }
 
   /**
-   * Whether this replica is up to date and knows that it is a holder. The second condition prevents
-   * two replicas from each leaving because the other exists.
+   * Whether this replica is up to date and knows that the shard is assigned to its node. The second
+   * condition prevents two replicas from each leaving because the other exists.
    */
   get #isCurrent(): boolean {
     const { shard, name, node } = this.#parts;
@@ -270,7 +271,8 @@ export class ReplicaProcess {
   #isSurplus(holders: readonly string[], wanted: number): boolean {
     const { shard, name, node } = this.#parts;
     if (this.#isStopping || holders.includes(name) || this.#holds.size > 0) return false;
-    // Rows that were not compared with the log yet may have records that the log has lost.
+    // Keep a follower's rows until they have been compared with the log, because they may include
+    // records that the log has lost.
     const mayGo = node.role === "joining" || (node.role === "following" && node.storage.isWhole);
     const current = this.roster.replicas.filter((each) => {
       return each.shard === shard && each.isCurrent === true && holders.includes(each.node);
@@ -294,8 +296,8 @@ export class ReplicaProcess {
   async #readStore(id: string, piece: number): Promise<ReplicaResponse> {
     const { shard, name, readStore } = this.#parts;
     const hold = this.#holds.get(id);
-    // Check the piece number, because after a restart or an expired hold the files would start
-    // over.
+    // Serve only the expected next piece, because reading would start over at the first file after
+    // a restart or after the backup's hold on the log has expired.
     if (hold?.piecesRead === piece) {
       hold.piecesRead++;
       const next = await (hold.store ??= must(readStore)()).next();

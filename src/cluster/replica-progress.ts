@@ -1,6 +1,7 @@
 /**
  * Tracks whether a follower keeps up with its leader. Under load a follower never has the newest
- * record, so it only needs a record that was the newest within the last LAG_MS_MAX.
+ * record, so it counts as keeping up if it has a record that was the newest within the last
+ * LAG_MS_MAX.
  */
 import type { Clock } from "../ports/clock.ts";
 

@@ -12,7 +12,8 @@ const transientKinds = new Set<BrokerFinding["kind"]>([
   "late copies",
   "no leader",
   "server cut off",
-  // The streams of a shard are briefly missing while it starts.
+  // This finding counts as transient, because a shard's streams are briefly missing while it
+  // starts.
   "streams lost",
 ]);
 

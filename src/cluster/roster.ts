@@ -25,8 +25,8 @@ export interface ShardReplica {
   /** The nodes that this replica knows to have differing rows for the shard. */
   readonly differing?: readonly string[];
   /**
-   * Whether the replica is a holder, has all rows and keeps up with the leader. Earlier releases
-   * omit this field.
+   * Whether the replica is assigned to its node, has all rows and keeps up with the leader. Older
+   * software versions omit this field.
    */
   readonly isCurrent?: boolean;
   /** Whether the replica's disk is full. */

@@ -1,6 +1,7 @@
 /**
- * Maps each slot to the shard that owns its keys. A moving slot already belongs to its new owner,
- * and also has a source shard, from which the owner fetches the keys that it does not have yet.
+ * Maps each hash slot to the shard that owns its keys. A moving slot already belongs to its new
+ * owner, and also has a source shard, from which the owner fetches the keys that it does not have
+ * yet.
  *
  *   settled ── towards(): a new version ──▶ moving ── settled(): the same version ──▶ settled
  */
@@ -12,7 +13,10 @@ export const SHARDS_MAX = 64;
 export const META_SHARD = 0;
 const NONE = -1;
 
-/** An inclusive range of slots and their owner. It has a source while the slots are moving. */
+/**
+ * An inclusive range of hash slots and the shard that owns them. While they are moving, `source` is
+ * their previous shard.
+ */
 export type SlotRange = readonly [first: number, last: number, owner: number, source?: number];
 
 /** The stored form of a SlotMap. */
@@ -72,8 +76,8 @@ export class SlotMap {
   }
 
   /**
-   * Returns a settled map that gives these shards equal shares and reassigns as few slots as
-   * possible.
+   * Returns a map, with no moves in progress, that gives these shards equal shares and reassigns as
+   * few hash slots as possible.
    */
   evenlyOver(shards: readonly number[]): SlotMap {
     // With an empty list or duplicates, the search for an owner below would never end.
@@ -96,17 +100,21 @@ export class SlotMap {
     });
   }
 
-  /** Returns a settled map that assigns the slots from `first` to `last` to `shard`. */
+  /**
+   * Returns a map, with no moves in progress, that assigns the hash slots from `first` to `last` to
+   * `shard`.
+   */
   giving([first, last]: readonly [number, number], shard: number): SlotMap {
     return this.#withOwners((slot) => (slot >= first && slot <= last ? shard : this.ownerOf(slot)));
   }
 
   /**
-   * Returns the next version of this settled map, in which slots are moving to their owners in
-   * `wanted`. Returns this map if no slot has to move.
+   * Returns the next version of this map, in which hash slots are moving to their owners in
+   * `wanted`. Returns this map if none has to move. No move may be in progress.
    */
   towards(wanted: SlotMap): SlotMap {
-    // A slot can have only one source, so keys that are still on an earlier source would be lost.
+    // Moves must not overlap. A hash slot records only one source shard, so keys that are still on
+    // an earlier source would be lost.
     assert(!this.isMoving, "A move of slots must end before the next one begins");
     const ranges = rangesOf((slot) => {
       const owner = wanted.ownerOf(slot);

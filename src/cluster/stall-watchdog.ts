@@ -16,8 +16,8 @@ import { decodeLeaseClaim } from "./lease-claim.ts";
 import type { LeaseRenewal } from "./lease-claim.ts";
 
 /**
- * The main thread counts as blocked after this long without a beat. Beats normally arrive every 400
- * ms.
+ * The main thread counts as blocked after this long without a call of beat(), which normally comes
+ * every 400 ms.
  */
 const BLOCKED_MS = 700;
 const RENEW_MS = 400;
@@ -63,7 +63,8 @@ export class StallWatchdog {
     const beat = held && { held, at: clock.monotonic(), processorMs: processorMs() };
     this.#beat = beat;
     if (beat === undefined) return;
-    // If this thread cannot connect, the lease expires, and the main thread reports that.
+    // Start renewing the lease unless beat() is called again in time. Connection errors are
+    // ignored: the lease then expires, and the main thread reports that.
     this.#timer = clock.after(
       BLOCKED_MS,
       () => void this.#renewWhileBlocked(beat).catch(() => undefined),
@@ -99,8 +100,9 @@ export class StallWatchdog {
     if (newest === null || this.#beat !== beat) return;
     const { process, epoch } = decodeLeaseClaim(newest.data);
     if (process !== held.process || epoch !== held.epoch) return;
-    // Add the elapsed time instead of comparing the threads' clocks. The beat took time to arrive,
-    // so the result is slightly early, which is safe.
+    // Compute the send time as the main thread's last clock reading plus the time since that
+    // reading arrived, because the threads' clocks cannot be compared. The result is slightly
+    // early, which is safe.
     const passedMs = clock.monotonic() - beat.at;
     const sent = { monotonic: held.sent.monotonic + passedMs, wall: held.sent.wall + passedMs };
     const sequence = lastSequence + 1;
@@ -112,7 +114,7 @@ export class StallWatchdog {
 
 interface Beat {
   readonly held: LeaseRenewal;
-  /** The time at which the beat arrived, by this thread's monotonic clock. */
+  /** The time at which the main thread's signal arrived, by this thread's monotonic clock. */
   readonly at: number;
   readonly processorMs: number;
 }

@@ -34,7 +34,8 @@ export async function readStreamView(
   if (info === true) return { stream, wanted: 0, isMissing: true, copies: [] };
   if (info === false) return undefined;
   const { config, cluster, state } = info;
-  // A standalone server reports no leader.
+  // For a stream with one copy, fall back to the connected server, because a standalone server
+  // reports no leader.
   const sole = config.num_replicas === 1 ? connection.info?.server_name : undefined;
   const leader = cluster?.leader ?? sole;
   if (!leader) return undefined;
@@ -57,12 +58,18 @@ export function hasQuorum({ replicas = [] }: ClusterInfo = {}): boolean {
   return 2 * (1 + replicas.filter(isActive).length) > 1 + replicas.length;
 }
 
-/** `active` is 0 for a server that has never answered. */
+/**
+ * Returns whether a server has recently answered the stream's leader. `active` is the time since
+ * its last answer in ns, or 0 if it has never answered.
+ */
 function isActive({ active }: PeerInfo): boolean {
   return active > 0 && active < SILENT_NS;
 }
 
-/** Returns a view on whose leader more than half of the servers agree, if there is one. */
+/**
+ * Returns a view whose stream leader is confirmed by more than half of the servers, if there is
+ * one.
+ */
 export function majorityView(views: readonly StreamView[]): StreamView {
   return views.find((view) => {
     return views.filter((other) => haveSameLeader(view, other)).length > views.length / 2;
