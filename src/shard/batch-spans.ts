@@ -26,7 +26,7 @@ export interface WaitingSpan {
 const appendsShown = new WeakMap<WaitingSpan, number>();
 
 export class BatchSpans {
-  /** The time at which each span started waiting. */
+  /** The time at which each request's trace span started waiting for the log record. */
   readonly #waiting = new Map<WaitingSpan, number>();
   #sync: { readonly start: number; readonly end: number } | undefined;
 
@@ -43,14 +43,17 @@ export class BatchSpans {
     this.#sync ??= { start: end - durationMs, end };
   }
 
-  /** Emits the spans once the record is durable or lost. `errorType` is set if it was lost. */
+  /**
+   * Emits the trace spans once the record is durable or lost. `errorType` is set if it was lost.
+   */
   end(attributes: Readonly<Record<string, number | undefined>>, errorType?: string): void {
     const sync = this.#sync;
     const now = spanTime();
     for (const [waiting, startTime] of this.#waiting) {
       const append = startSpan("log append", { startTime, attributes }, childContextOf(waiting));
       if (sync !== undefined) {
-        // A request that only read the record's rows may have started waiting during the sync.
+        // Start the sync's trace span no earlier than the request's wait. A request that only read
+        // the record's rows may have started waiting during the sync.
         const options = { startTime: Math.min(Math.max(sync.start, startTime), sync.end) };
         endSpan(startSpan("log sync", options, childContextOf(append)), undefined, sync.end);
       }

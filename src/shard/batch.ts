@@ -58,8 +58,8 @@ export class Batch implements PendingWrites {
       this.#resolve = resolve;
       this.#reject = reject;
     });
-    // Callers of execute() handle the rejection. If no caller is waiting, an unhandled rejection
-    // must not end the process.
+    // Suppress the unhandled rejection, which would end the process if no caller is waiting.
+    // Callers of execute() still receive the error.
     this.settled.catch(() => {});
   }
 

@@ -20,7 +20,7 @@ import type { Key } from "../base/key.ts";
 import { OrderedTree, TreeCursor } from "../store/ordered-tree.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
-/** The size limit for both generations together. */
+/** The memory limit of the commit history, for its older and newer generation together. */
 const HISTORY_BYTES_MAX = 64 * 1024 * 1024;
 /** The memory overhead of an entry, excluding its key. */
 const ENTRY_BYTES = 48;

@@ -155,7 +155,8 @@ export class DiskReserve {
    * Marks the disk as full because an append ran out of space, regardless of the last measurement.
    */
   failed(cause: CronosError): void {
-    // The log of a cluster is not on this disk, so the advice would be wrong.
+    // Add advice on freeing disk space, unless the error is from a cluster's log stream, which is
+    // not on this disk.
     const isElsewhere = cause.details["stream"] !== undefined;
     this.#setCause(isElsewhere ? cause : this.#fullError(cause.message, "delete data", { cause }));
     this.#scheduleCheck();
@@ -212,7 +213,7 @@ export class DiskReserve {
       if (isWanted) await moveOn();
       if (isWanted && (await this.hasSpace(memoryBytes())) && !this.#closed) {
         this.#hasWritten = false;
-        // The flusher reports a failure and retries by itself.
+        // Ignore a failure, because the flusher reports it and retries by itself.
         await flush().catch(() => {});
         room = await this.#measure();
       }
@@ -259,7 +260,8 @@ export class DiskReserve {
     const { freeBytes, rowBytes } = room;
     const least = usefulBytesMin(room);
     const isFull = this.#isShort(room) || freeBytes < least;
-    // A record takes its size in the log, and BASE_FACTOR times that later.
+    // Allow only a quarter of the space to be written before the next measurement. A record takes
+    // its size in the log, and later up to BASE_FACTOR times that in the base tree.
     this.#budgetBytes = (isFull ? least : Math.min(rowBytes, freeBytes)) / 4;
     this.#setCause(isFull ? this.#causeOf(room) : undefined);
   }
@@ -270,7 +272,8 @@ export class DiskReserve {
     if (freeBytes >= usefulBytesMin(room)) {
       return this.#fullError(`${left} reserved for writes that free space`, "delete data");
     }
-    // The reserve is used up, and deleting rows only frees pages inside the base tree's file.
+    // Advise freeing space outside the database: the reserve is used up, and deleting rows only
+    // frees pages inside the base tree's file.
     const missingBytes = usefulBytesMin(room) - Math.min(freeBytes, rowBytes);
     const remedy = `free about ${Math.ceil(missingBytes / 2 ** 20)} MB outside the database`;
     return this.#fullError(`${left} not enough, and deleting data may not help`, remedy);

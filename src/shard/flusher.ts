@@ -26,7 +26,8 @@ const FAILING_MS_MAX = 3000;
 /** The number of rows between calls of onProgress. It matches the size of one base tree commit. */
 const PROGRESS_ROWS = 1000;
 /**
- * The maximum size to which holds may grow the log. A larger log is trimmed to half of this size.
+ * The maximum size up to which the log is retained for its readers (see hold()). A larger log is
+ * trimmed to half of this size.
  */
 export const LOG_HELD_BYTES_MAX = 1024 * 1024 * 1024;
 
@@ -39,7 +40,10 @@ export interface FlusherOptions {
   readonly hasRoom: (rowBytes: number) => Promise<boolean>;
   /** Returns the limit that replaces LOG_HELD_BYTES_MAX while disk space is low. */
   readonly heldBytesMax: () => number | undefined;
-  /** The amount of log that is retained even without holds, if space allows. The default is 0. */
+  /**
+   * The amount of log that is retained even if no reader needs it, if space allows. The default is
+   * 0.
+   */
   readonly logKeptBytes?: number;
   /** Called periodically while rows are written. */
   readonly onProgress?: () => void;
@@ -74,7 +78,8 @@ export class Flusher {
    * Retains the log from the index that `from` returns. Returns a function that releases the hold.
    */
   hold(from: () => LogIndex): () => void {
-    // The wrapper gives each hold its own identity, even if the same function is passed twice.
+    // Wrap `from`, so that each call adds its own entry to the set even if the same function is
+    // passed twice.
     const first = (): LogIndex => from();
     this.#holds.add(first);
     return () => void this.#holds.delete(first);
@@ -97,7 +102,8 @@ export class Flusher {
 
   /** Flushes the memtables that are frozen and durable now. Throws if the flush fails. */
   async flush(): Promise<void> {
-    // A running flush may have started before the newest memtable was frozen.
+    // Let a running flush finish and then flush again, because it may have started before the
+    // newest memtable was frozen.
     await this.#running;
     const failure = await (this.#running ?? this.#start());
     if (failure !== undefined) throw failure;
@@ -115,7 +121,8 @@ export class Flusher {
       this.#running = undefined;
     });
     this.#running = running;
-    // Writers may be waiting for the memory that the flush frees.
+    // Register the flush so that a simulated clock waits for it. Writers may be waiting for the
+    // memory that it frees.
     this.#options.clock.write(running);
     return running;
   }
@@ -165,8 +172,8 @@ export class Flusher {
     const onRow = (): void => {
       if (++rows % PROGRESS_ROWS === 0) onProgress?.();
     };
-    // A flush is paced by the write rate. Blocked writers write nothing, so it must hurry when
-    // there is a backlog.
+    // Flush at full speed when closing or when memtables are queued. A flush is normally paced by
+    // the write rate, which drops to zero once writers are blocked.
     const applied = await store.flush(durable, onRow, () => this.#closed || store.frozenCount > 1);
     onProgress?.();
     if (applied === before) return false;

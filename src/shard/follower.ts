@@ -128,8 +128,8 @@ export class Follower {
 }
 
 /**
- * The flusher reads log statistics only if the log is held or retained, which a follower never
- * does.
+ * A stub for the log statistics. The flusher reads them only when it retains flushed records, which
+ * it never does on a follower.
  */
 function throwNoLog(): never {
   throw new CronosError("INTERNAL", "A follower has no log of its own");

@@ -32,8 +32,8 @@ export class FreezeRule {
   /** Call this once for each record. If it returns true, the caller must freeze the memtable. */
   isDue(store: ActiveMemtable, recordBytes: number): boolean {
     const { activeBytes, activeRowBytes, activeKeys, activeJumps } = store;
-    // Overwritten values are not counted, because a sorted set rewrites its counts for every
-    // member.
+    // Judge the average row size without overwritten values, because a sorted set rewrites its
+    // counts for every member.
     const areSmall = activeRowBytes < activeKeys * SMALL_ROW_BYTES;
     const areSorted = activeJumps * SORTED_RUN_KEYS <= activeKeys;
     const limit = areSmall && !areSorted ? this.#bytesMax : this.#earlyBytes;

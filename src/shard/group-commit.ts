@@ -183,8 +183,8 @@ export class GroupCommit {
 
   async #waitForCapacity(): Promise<void> {
     while (!this.#hasCapacity(SEALED_SOFT_MAX)) {
-      // Wait for half of the queue. Waking every waiter after each record would cost more than
-      // writing the records.
+      // Wait until half of the pending records are durable. Waking every waiter after each record
+      // would cost more than writing the records.
       await this.#sealed[this.#sealed.length >>> 1]?.settled.catch(() => {});
     }
   }

@@ -16,7 +16,8 @@ import type { Clock } from "../ports/clock.ts";
 import type { RangeOptions, ReadView, Row, Snapshot, TreeSnapshot } from "../store/base-tree.ts";
 
 /**
- * The most that one snapshot may pin. Small writes at full speed need at least 30 s to reach it.
+ * The most disk space that one snapshot may keep from being reused. Small writes at full speed need
+ * at least 30 s to reach it.
  */
 export const PINNED_BYTES_MAX = 1024 * 1024 * 1024;
 

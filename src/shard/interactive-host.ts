@@ -9,15 +9,15 @@ export interface InteractiveOptions {
   readonly idleTimeoutMs?: number;
   /** Called when the transaction is rolled back because of the idle timeout. */
   readonly onTimeout?: (timeoutMs: number) => void;
-  /** The number of rows that moveOn() compares before it yields to the event loop. */
+  /** The number of rows that advanceSnapshot() compares before it yields to the event loop. */
   readonly stepRows?: number;
   /** The retry priority from a failed earlier attempt. It is released when the transaction ends. */
   readonly turn?: RetryPriority | undefined;
 }
 
 /**
- * The position of a commit: the index of its record, and its stamp (see Merge), which orders it
- * within the record.
+ * The position of a commit: the index of its record, and its commit stamp (see stamps.ts), which
+ * orders it within the record.
  */
 export interface CommitPosition {
   readonly version: LogIndex;

@@ -63,8 +63,8 @@ export class InteractiveTransaction implements Transaction {
   /** While this is true, reads are not checked for conflicts at commit. */
   snapshotReads = false;
   /**
-   * Provides the commit stamp in advance, which makes stamped values readable. It is only set if no
-   * other commit can come before this one.
+   * Provides the commit stamp in advance, so that the transaction can read its own values that
+   * contain the stamp. It is only set if no other commit can come before this one.
    */
   earlyStamp: (() => Uint8Array) | undefined;
   /** Whether the commit failed because of a row that the transaction read but did not write. */
@@ -107,7 +107,7 @@ export class InteractiveTransaction implements Transaction {
     });
   }
 
-  /** The keys whose merges use the commit stamp. */
+  /** The keys whose modify() functions use the commit stamp. */
   get stampedRows(): Set<Key> | undefined {
     return this.#rows.stampedRows;
   }
@@ -128,7 +128,8 @@ export class InteractiveTransaction implements Transaction {
   }
 
   /**
-   * The newest record that the snapshot fully includes. Reading this property pins the snapshot.
+   * The newest record that the snapshot fully includes. Reading this property keeps the transaction
+   * from moving to a newer snapshot.
    */
   get readVersion(): LogIndex {
     this.#reads.pin();
@@ -159,7 +160,10 @@ export class InteractiveTransaction implements Transaction {
     return this.#failed;
   }
 
-  /** The retry that this commit must wait for. It is undefined if the commit would fail anyway. */
+  /**
+   * The priority of another transaction's retry that this commit must wait for. It is undefined if
+   * the commit would fail anyway.
+   */
   get blockingRetry(): RetryPriority | undefined {
     const turn = this.#host.turns.findBlocking(() => this.#written(), this.#priority);
     return turn === undefined || this.#reads.hasConflict ? undefined : turn;
@@ -275,7 +279,7 @@ export class InteractiveTransaction implements Transaction {
     }
   }
 
-  /** Starts a savepoint for a statement that pauses between its writes. */
+  /** Starts a savepoint for a statement that yields to the event loop between its writes. */
   longSavepoint(): LongSavepoint {
     this.#use();
     const undoLog: Hook[] = [];
@@ -294,8 +298,8 @@ export class InteractiveTransaction implements Transaction {
         }
       },
       undo: (cause) => {
-        // If another statement wrote in between, a partial rollback would silently undo its writes
-        // too.
+        // End the whole transaction if another statement wrote in between, because a partial
+        // rollback would silently undo its writes too.
         if (!isAlone || writtenBytes !== this.#size.writtenBytes) this.end(toCronosError(cause));
         if (this.#ended === undefined) rollBack();
       },

@@ -68,7 +68,7 @@ export class ObserverFeed {
         continue;
       }
       for await (const record of this.#log.read(logIndex(next))) {
-        // The log may already contain records that the shard has not yet declared durable.
+        // Stop at the shard's durable index, because the log may already contain later records.
         if (record.index > this.#durableIndex() || this.#closed) break;
         yield record;
         next = record.index + 1;

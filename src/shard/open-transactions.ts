@@ -110,7 +110,8 @@ export class OpenTransactions {
 
   async #moveAll(leastAgeMs: number): Promise<void> {
     for (const transaction of this.#open) {
-      // A read error will reach the transaction through its own reads. The next flush tries again.
+      // Ignore a read error: the transaction will get it from its own reads, and the next flush
+      // tries again.
       await transaction.advanceSnapshot(leastAgeMs).catch(() => {});
     }
   }

@@ -19,12 +19,12 @@ import type { Clock, Timer } from "../ports/clock.ts";
 import type { KeyRange } from "./commit-history.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
-/** The maximum number of priorities at a time. Further retries run without priority. */
+/** The maximum number of retry priorities at a time. Further retries run without priority. */
 const PRIORITIES_MAX = 256;
 /** The maximum number of other transactions' priorities that one commit waits for. */
 export const PRIORITIES_AWAITED_MAX = 3;
 /**
- * A priority expires when its transaction is idle for IDLE_MS_MAX, and at the latest after
+ * A retry priority expires when its transaction is idle for IDLE_MS_MAX, and at the latest after
  * PRIORITY_MS_MAX.
  */
 const IDLE_MS_MAX = 1_000;
@@ -105,7 +105,10 @@ export interface TransactionFootprint {
   readonly writes: KeyRangeSet;
 }
 
-/** The footprint that covers all keys. A priority with this footprint is exclusive. */
+/**
+ * A read and write set that covers all keys. A retry priority on it is exclusive, which blocks all
+ * other writes.
+ */
 export const exclusiveFootprint: TransactionFootprint = (() => {
   const area = new KeyRangeSet();
   area.deleteRange("", undefined);

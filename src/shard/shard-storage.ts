@@ -4,8 +4,8 @@
  *
  * Memory use consists of the memtables, at most MEMORY_FACTOR_MAX times memtableBytesMax, and the
  * record buffers that hold their values (freeze-rule.ts). Interactive transactions and the commit
- * history have their own limits. A caller that awaits room() before writing is slowed down before
- * it would be rejected.
+ * history have their own limits. A caller that awaits Shard.backpressure() before writing is slowed
+ * down before it would be rejected.
  */
 import type { LogIndex } from "../base/ids.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
@@ -112,11 +112,14 @@ export class ShardStorage {
     return this.snapshots.hold(this.#store.snapshot(this.#durableMark));
   }
 
-  /** Ends record `index`, freezes the memtable if that is due, and marks the resulting state. */
+  /**
+   * Ends record `index`, freezes the memtable if that is due, and returns a handle to the store's
+   * resulting state.
+   */
   endRecord(index: LogIndex, recordBytes: number): TipMark {
     const isDue = this.#replica.freezeRule.isDue(this.#store, recordBytes);
-    // On a full disk the DiskReserve decides when to flush. The memtable may not fit, and deletions
-    // can still shrink it while it is active.
+    // Do not freeze on a full disk, where the DiskReserve decides when to flush. The memtable may
+    // not fit, and deletions can shrink it only until it is frozen.
     if (isDue && !this.isDiskFull) this.#store.freeze(index);
     this.disk?.wrote(recordBytes);
     return this.#store.mark();

@@ -257,9 +257,9 @@ export class Shard {
   }
 
   /**
-   * Waits for room(), runs the operation like run(), and resolves with its result once everything
-   * that it read and wrote is durable. An operation without writes succeeds even if the shard is
-   * read-only.
+   * Waits for backpressure(), runs the operation like run(), and resolves with its result once
+   * everything that it read and wrote is durable. An operation without writes succeeds even if the
+   * shard is read-only.
    */
   execute<T>(operation: (tx: Transaction) => T): Promise<T> {
     return this.#executeAfter(this.backpressure(), operation);
@@ -315,7 +315,8 @@ export class Shard {
   }
 
   async #waitForFlush(): Promise<void> {
-    // Wait for one attempt only. If flushes are failing, writes continue until memory is full.
+    // Wait for one flush attempt only. If flushes are failing, writes continue until memory is
+    // full.
     await this.#storage.flusher.layerDone();
     await this.#commits.backpressure();
   }
@@ -396,7 +397,8 @@ export class Shard {
     assert(!this.#operation.running, "A shard must not be flushed inside an operation");
     this.#commits.seal();
     this.#store.freeze(this.#commits.tipIndex);
-    // Replace the old mark, which would keep the flushed rows in memory until the next record.
+    // Take a new handle to the store's state after the freeze. The old handle would keep the
+    // flushed rows in memory until the next record.
     const mark = this.#store.mark();
     const { newest } = this.#commits;
     if (newest?.seal === undefined) this.#storage.setDurable(this.#storage.durableIndex, mark);

@@ -13,7 +13,8 @@ export class TransactionHooks {
 
   /**
    * Returns a function that removes the callbacks added from now on, and runs the `undone` hooks
-   * among them. Checks are kept, like the reads that they protect.
+   * among them. The entries of `checks` are not removed, because reads still count after a partial
+   * rollback.
    */
   mark(): () => void {
     const atCommitCount = this.atCommit.length;

@@ -1,6 +1,6 @@
 /**
- * The snapshot and the read set of an interactive transaction, including assumptions about rows of
- * which only a part matters. At commit, check() verifies that all reads are still valid.
+ * The snapshot and the read set of an interactive transaction, including conditions (RowAssumption)
+ * on rows of which only a part matters. At commit, check() verifies that all reads are still valid.
  *
  * If the commit history no longer goes back to the snapshot, catchUp() compares the read rows with
  * the newest state and switches to that state. advanceSnapshot() does this in the background while
@@ -82,7 +82,10 @@ export class TransactionReads implements ReadSet {
   #snapshot: TransactionSnapshot;
   /** All read ranges: the entries of `ranges` and the ranges that queries have read. */
   readonly #allRanges: ReadRange[] = [];
-  /** The assumptions about rows on which the transaction depends only in part. */
+  /**
+   * The conditions that are checked at commit for rows on which the transaction depends only in
+   * part.
+   */
   readonly #assumptions: (readonly [Key, RowAssumption])[] = [];
   /** Whether the snapshot must be kept because the reads differ, or may differ, in newer states. */
   #isPinned = false;
@@ -139,16 +142,16 @@ export class TransactionReads implements ReadSet {
   }
 
   /**
-   * Overlays committed writes of other transactions on a renewed snapshot, unless the transaction
-   * has already read something or has ended.
+   * Overlays committed writes of other transactions on the snapshot that renew() has taken, unless
+   * the transaction has already read something or has ended.
    */
   extend(writes: WriteOverlay): void {
     if (this.#isUnused) this.#snapshot.view = writes.over(this.#snapshot.view);
   }
 
   /**
-   * Adds an assumption. Call the returned function if the write that depends on it is undone: it
-   * drops the correction and keeps only the given `holds` check.
+   * Adds a condition that the row must meet at commit. Call the returned function if the write that
+   * depends on it is undone: it drops the `mend` callback and keeps only the given `holds` check.
    */
   assume(key: Key, assumption: RowAssumption): (holds?: RowAssumption["holds"]) => void {
     const at = this.#assumptions.push([key, assumption]) - 1;
@@ -158,7 +161,10 @@ export class TransactionReads implements ReadSet {
     };
   }
 
-  /** Runs each assumption's correction with the row's value at commit. */
+  /**
+   * Calls each RowAssumption's `mend` callback with the row's value at commit, to correct writes
+   * that were computed from an older value.
+   */
   applyCorrections(tx: Transaction): void {
     for (const [key, { mend }] of this.#assumptions) mend?.(tx, tx.get(key));
   }
@@ -269,7 +275,7 @@ export class TransactionReads implements ReadSet {
     }
   }
 
-  /** Yields every key that was read individually, including the keys of assumptions. */
+  /** Yields every key that was read individually, including the keys passed to assume(). */
   *#allKeys(): IterableIterator<Key> {
     yield* this.#readKeys();
     for (const [key] of this.#assumptions) yield key;

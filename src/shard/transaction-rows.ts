@@ -2,10 +2,10 @@
  * The rows as an interactive transaction sees them: its buffered writes on top of its snapshot.
  * This file decides which reads join the read set, and can therefore cause a conflict.
  *
- * A read that is narrowed by assume() conflicts only if the assumption no longer holds. A read
- * through forQuery() conflicts only if the query's result may have changed. Blind writes and
- * modify() never conflict. The merges of modify() are deferred to the commit, unless their key is
- * read first, which turns them into ordinary writes.
+ * A read that is narrowed by assume() conflicts only if the row no longer meets the given
+ * condition. A read through forQuery() conflicts only if the query's result may have changed. Blind
+ * writes and modify() never conflict. The merges of modify() are deferred to the commit, unless
+ * their key is read first, which turns them into ordinary writes.
  */
 import type { Key } from "../base/key.ts";
 import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
@@ -20,7 +20,7 @@ import type { RowAssumption, MergeFunction, TrackedQuery, Transaction } from "./
 import { WriteOverlay } from "./write-overlay.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
-/** The merges that are applied to one row at commit. */
+/** The modify() functions that are applied to one row at commit. */
 interface DeferredMerges {
   readonly merges: MergeFunction[];
   /** The result of applying the merges to the row as it is in the snapshot `seenIn`. */
@@ -41,9 +41,11 @@ export interface TransactionRowsParts {
 }
 
 export class TransactionRows {
-  /** The keys whose merges use the commit stamp. */
+  /** The keys whose modify() functions use the commit stamp. */
   stampedRows: Set<Key> | undefined;
-  /** The undo log of the current savepoint for merges and assumptions, oldest entry first. */
+  /**
+   * The functions that undo the modify() and assume() calls of the current savepoint, oldest first.
+   */
   undoLog: Hook[] | undefined;
   readonly #overlay = new WriteOverlay();
   /** The merges that are applied at commit, after the overlay's writes. */
@@ -79,8 +81,8 @@ export class TransactionRows {
   }
 
   /**
-   * See CheckedView. An earlier read of the key still counts in full, and the transaction's own
-   * writes need no check.
+   * Implements CheckedView.assume(). If the key was already read before the last get(), any change
+   * to it still conflicts. A row that the transaction has written itself needs no check.
    */
   assume(key: Key, assumption: RowAssumption): void {
     this.#use();
@@ -89,7 +91,8 @@ export class TransactionRows {
     if (this.#settings.snapshotReads && assumption.mend === undefined) return;
     this.#size.add(key.length + READ_OVERHEAD_BYTES);
     const dropCorrection = this.#reads.assume(key, assumption);
-    // After a rollback to a savepoint the read still counts, but there is no write left to correct.
+    // On a rollback to a savepoint, keep the `holds` check, because the read still counts. Drop
+    // `mend`, because the write that it would correct is undone.
     const holds = this.#settings.snapshotReads ? undefined : assumption.holds;
     this.undoLog?.push(() => dropCorrection(holds));
   }

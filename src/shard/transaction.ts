@@ -21,12 +21,12 @@ export type MergeFunction = (
   stamp: () => Uint8Array,
 ) => Uint8Array | undefined;
 
-/** The property of a row that a reader depends on, if it does not depend on the whole value. */
+/**
+ * A condition that a row must still meet at commit, for a reader that does not depend on the row's
+ * whole value.
+ */
 export interface RowAssumption {
-  /**
-   * Returns whether the assumption is true for the row at commit. If not, the commit has a
-   * conflict.
-   */
+  /** Returns whether the row meets the condition at commit. If not, the commit has a conflict. */
   readonly holds: (row: Uint8Array | undefined) => boolean;
   /**
    * Corrects writes that were computed from other parts of the row, given the row's actual value.
@@ -57,14 +57,14 @@ export interface TrackedQuery {
 /** A view whose reads may be checked at commit, as those of an interactive transaction are. */
 export interface CheckedView extends ReadView {
   /**
-   * Declares that the reader depends only on `assumption` about the row that get() has just
-   * returned.
+   * Declares that a change to the row that get() has just returned is a conflict only if the row
+   * then fails the condition `assumption`.
    */
   assume?(key: Key, assumption: RowAssumption): void;
   /**
    * Returns a view of the same rows whose reads conflict only with writes that affect the query.
-   * Its get() includes the changes of modify() but leaves them deferred. Do not use it for stamped
-   * rows.
+   * Its get() includes the changes of modify() but leaves them deferred. Do not use it for rows
+   * that contain the commit stamp.
    */
   readonly forQuery?: ((query: TrackedQuery) => ReadView) | undefined;
   /**
@@ -108,7 +108,7 @@ export interface Transaction extends CheckedView {
   /**
    * Stores a call that runs when a prepared commit is applied. It is for writes that depend on that
    * later moment, such as sequence numbers. The method exists only while a commit is being
-   * prepared. See `Finishers`.
+   * prepared. See FinishHandlers.
    */
   atFinish?(kind: string, argument: Uint8Array): void;
   /**

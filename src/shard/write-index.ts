@@ -23,8 +23,8 @@ export class WriteIndex {
   #writes = 0;
 
   /**
-   * `keepsGaps` (see gaps.ts) may be true only if the underlying rows do not change during the
-   * transaction.
+   * `keepsGaps` makes scans remember ranges of deleted rows and skip them later (see gaps.ts). It
+   * may be true only if the underlying rows do not change during the transaction.
    */
   constructor(keepsGaps: boolean) {
     this.#keepsGaps = keepsGaps;
@@ -37,7 +37,7 @@ export class WriteIndex {
     return isKeyHidden(this.#hidden.floor(key), key) ? null : undefined;
   }
 
-  /** Returns the entry that it replaced. */
+  /** Sets the key's entry, and returns the previous entry, if any. */
   set(key: Key, entry: Entry): Entry | undefined {
     this.#writes++;
     if (entry !== null) this.#gaps?.exclude(key);

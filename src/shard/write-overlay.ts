@@ -67,7 +67,8 @@ export class WriteOverlay {
       this.#values = [];
       this.#ends = [];
     } else {
-      // Setting the length to 0 would make a slow runtime call and free the arrays' memory.
+      // Empty the arrays with pop(). Setting their length to 0 would make a slow runtime call and
+      // free their memory.
       while (this.#keys.pop() !== undefined) {
         this.#values.pop();
         this.#ends.pop();
