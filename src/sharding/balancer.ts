@@ -26,7 +26,7 @@ import {
   reachedVersionKey,
 } from "../engine/layout/rows.ts";
 
-/** The number of failed attempts between two warnings that slots cannot move. */
+/** The number of failed attempts between two warnings that hash slots cannot move. */
 const FAILURES_PER_WARNING = 80;
 
 interface Calls {
@@ -45,7 +45,7 @@ interface Movers {
 export class Balancer {
   /** Called when the plan has changed, and when it is reached. */
   onChange: () => void = () => {};
-  /** The error message of the last failed attempt, while slots cannot move. */
+  /** The error message of the last failed attempt, while hash slots cannot move. */
   problem: string | undefined;
   /** The number of failed attempts since the plan was last reached. */
   failures = 0;
@@ -66,8 +66,8 @@ export class Balancer {
     this.#topics = topics;
     this.#buckets = buckets;
     this.#service = own.links.offer<Calls>("balancer", {
-      // A shard's identity must be on disk before the slot map refers to the shard, so that it
-      // survives a crash.
+      // Reply only when this shard's writes are durable. Its identity row must be on disk before
+      // the slot map refers to the shard, so that it survives a crash.
       ready: () => own.shard.tipDurable(),
       hold: () => own.routes.hold(),
     });
@@ -77,7 +77,7 @@ export class Balancer {
     return readShardPlan(this.#own.shard.durable);
   }
 
-  /** The shards that own slots both now and in the plan. */
+  /** The shards that own hash slots both now and in the shard plan. */
   get owners(): readonly number[] {
     const now = this.#own.routes.map.owners;
     return this.plan.map.owners.filter((shard) => now.includes(shard));
@@ -110,7 +110,8 @@ export class Balancer {
   /** Resolves when all data is where the plan assigns it, or when the shard is closed. */
   async whenReached(): Promise<void> {
     while (!this.#own.links.isClosed && this.isMoving) await (this.#working ??= this.#work());
-    // A failure is harmless: stale reads go to the leaders, and the next start writes the row.
+    // Ignore a failure: stale reads then go to the leaders, and the next start stores the slot
+    // map's version again.
     await this.#storeReachedVersion().catch(() => {});
   }
 

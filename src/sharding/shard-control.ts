@@ -26,7 +26,7 @@ export interface ShardStatus {
   readonly shard: number;
   readonly isUp: boolean;
   readonly slots: number;
-  /** The number of slots that the shard will have when the plan is reached. */
+  /** The number of hash slots that the shard will have when the plan is reached. */
   readonly plannedSlots: number;
   readonly topics: number;
   /** The number of keys. It is absent while the shard is down. */
@@ -42,12 +42,12 @@ export interface ShardStatus {
   readonly followers: readonly string[];
   /** The nodes that should store the shard. If it is absent, all nodes do. */
   readonly holders?: readonly string[] | undefined;
-  /** The holders that are down, or have not caught up. */
+  /** The nodes that should store the shard but are down or have not caught up. */
   readonly behind?: readonly string[] | undefined;
 }
 
 export interface ShardsStatus {
-  /** Whether slots, topics, buckets, replicas or leaders still have to move. */
+  /** Whether hash slots, topics, buckets, replicas or leaders still have to move. */
   readonly isMoving: boolean;
   /**
    * The problem that blocks the moves or, if nothing is moving, the reason why the last move of a

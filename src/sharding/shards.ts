@@ -1,7 +1,7 @@
 /**
  * Connects this process's engine to the other shards. Each shard has the keys, ordered maps and
- * points of some slots, and some topics and buckets; the meta shard also has everything else. See
- * docs/design/shards.md.
+ * points of some hash slots, and some topics and buckets; the meta shard also has everything else.
+ * See docs/design/shards.md.
  */
 import type { CronosError } from "../base/errors.ts";
 import { Links } from "../cluster/links.ts";
@@ -65,7 +65,7 @@ import { SharedLimits } from "./links/shared-limits.ts";
 import { shareScripts } from "./links/shared-scripts.ts";
 import type { Scripts } from "../engine/scripts/scripts.ts";
 
-/** How long a report waits for a process. */
+/** How long report() waits for another process's statistics. */
 const REPORT_MS_MAX = 2_000;
 const LEAVE_MS_MAX = 2_000;
 
@@ -249,8 +249,8 @@ export class Shards implements OtherShards {
   }
 
   /**
-   * Divides the slots among `count` shards, and waits until the data has moved. Runs on the meta
-   * shard.
+   * Divides the hash slots among `count` shards, and waits until the data has moved. Runs on the
+   * meta shard.
    */
   async spreadOver(count: number): Promise<void> {
     await this.#own.tasks.retryUntilDone("Storing the plan", () =>
@@ -364,8 +364,8 @@ export class Shards implements OtherShards {
 type Copying = (() => Promise<void>) | undefined;
 
 /**
- * Combines two senders and starts them in order, because a namespace must arrive before its
- * buckets.
+ * Combines two functions that send changes to other shards. They start in order, because a
+ * namespace must arrive before its buckets.
  */
 function both(first: Copying, second: Copying): Copying {
   if (first === undefined || second === undefined) return first ?? second;

@@ -53,7 +53,8 @@ export class NodeReplicas {
       const isRead = isTopicRead(name, args) || isDocumentRead(name, args);
       return isRead || readOnlyCalls.test(name) ? undefined : followerError();
     };
-    // These links never cause writes, so they need not exchange the shards' times.
+    // Use a dummy shard clock. Links between replicas never cause writes, so they need not exchange
+    // the shards' times.
     const time = { now: 0, notBefore: () => {} };
     // A follower's main clock never fires timers, so the links use the query clock.
     const clock = own.queryClock;

@@ -1,8 +1,8 @@
 /**
  * Implements the source and target sides of a bucket move. Each target pulls its documents from
  * each source (moves/row-mover.ts), and writes them under the ids of the bucket's new copy, with
- * new index entries. Receipts are copied too, so that a write that is retried after the move is
- * still applied only once.
+ * new index entries. The records of retryable writes are copied too, so that a write that is
+ * retried after the move is still applied only once.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { assert, must } from "../../base/assert.ts";
@@ -36,7 +36,7 @@ import type { BucketPartsHost } from "./part-server.ts";
 const PIECE_ROWS = 1_000;
 
 export interface BucketMoveId extends Pick<Bucket, "namespaceId" | "name"> {
-  /** The bucket id of the new copy. */
+  /** The id under which the target shards store the moved bucket. */
   readonly id: number;
 }
 
@@ -46,8 +46,8 @@ export interface BucketCopyCalls {
   begin(move: BucketMoveId, source: number): void;
   pull(source: number, isFinal: boolean): CopyProgress;
   /**
-   * Syncs the copy to disk and returns its definition, which records the indexed fields that
-   * contain arrays.
+   * Syncs the bucket's new copy to disk and returns its definition, which records the indexed
+   * fields that contain arrays.
    */
   finish(move: BucketMoveId): Buffer;
   end(): void;
@@ -83,7 +83,8 @@ export class BucketCopier {
       begin: async (_from, move, source) => {
         const namespace = host.namespaces.pathOf(move.namespaceId) ?? String(move.namespaceId);
         this.#writer = new BucketCopyWriter(namespace, this.#find(move));
-        // Each attempt uses new ids, so there are no leftover rows to clear.
+        // Pass an empty cleanup function: each attempt at a move uses new ids, so there are no
+        // leftover rows.
         await rows.begin(source, move, async () => {});
       },
       pull: (_from, source, isFinal) => {
@@ -143,7 +144,8 @@ function rowsFor(bucket: Bucket, target: number): MovingRows {
     accepts: (key, row) => {
       return !key.startsWith(head) || shardOfDocument(layout, asBuffer(row)) === target;
     },
-    // Only dropping the bucket deletes a range, and that cancels the move.
+    // Forward no range deletions. Only dropping the bucket deletes a range, and that cancels the
+    // move.
     partsOf: () => [],
   };
 }

@@ -1,7 +1,7 @@
 /**
  * Runs on the meta shard, decides which shards store each bucket, and moves one bucket at a time. A
- * divided bucket is on all shards that own slots, and is redistributed when shards are added or
- * drained.
+ * divided bucket is on all shards that own hash slots, and is redistributed when shards are added
+ * or drained.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
@@ -21,7 +21,7 @@ const PAUSE_MS = 500;
 const WAITING_MAX = 1_000;
 
 export interface BucketPlacerParts {
-  /** Returns the shards that own slots both now and in the plan. */
+  /** Returns the shards that own hash slots both now and in the shard plan. */
   readonly owners: () => readonly number[];
   readonly loadBalancer: LoadBalancer;
 }
@@ -82,7 +82,8 @@ export class BucketPlacer {
       if (shards.every((shard) => shard === META_SHARD || owners.includes(shard))) return undefined;
       return { key, shards: key ? owners : [this.#host.loadBalancer.leastLoadedOf(owners)] };
     };
-    // A move that began under the previous plan may still put a bucket on a drained shard.
+    // Wait for the queued moves first. One that began under the previous plan may still put a
+    // bucket on a drained shard.
     await this.#last;
     for (;;) {
       const bucket = this.buckets.find((each) => choose(placementOf(each)) !== undefined);

@@ -1,6 +1,6 @@
 /**
- * Routes a call to the shards of its bucket, and waits while the bucket is held for a move. If a
- * shard refuses the call, it is routed again, except in a transaction, where the refusal is a
+ * Routes a call to the shards of its bucket, and waits while a move has paused the bucket's calls.
+ * If a shard refuses the call, it is routed again, except in a transaction, where the refusal is a
  * conflict.
  */
 import { must } from "../../base/assert.ts";
@@ -125,8 +125,8 @@ export class BucketRoutes {
   }
 
   /**
-   * Like send(), but runs the call synchronously if the part is local. Must be called in the same
-   * tick as the find() that returned `target`.
+   * Like send(), but runs the call synchronously if the target shard is the local one. Must be
+   * called in the same tick as the find() that returned `target`.
    */
   runOn<Name extends DocumentCallName>(
     target: BucketTarget,
@@ -145,7 +145,10 @@ export class BucketRoutes {
     return runOnBucketPart(this.host, part, call) as MaybePromise<DocumentResultOf<Name>>;
   }
 
-  /** Runs a call on one part. Rejects with bucketMovedError() if the target is out of date. */
+  /**
+   * Runs a call on one shard's part of the bucket. Rejects with bucketMovedError() if the target is
+   * out of date.
+   */
   async send<Name extends DocumentCallName>(
     target: BucketTarget,
     shard: number,
@@ -166,7 +169,8 @@ export class BucketRoutes {
       batch: batch?.id,
     };
     if (context.transaction !== undefined) return this.#inTransaction(context, shard, call);
-    // The part must see the session's earlier writes, and the definition that the session saw.
+    // Wait until the session's pending writes are durable, so that the target shard sees them and
+    // the bucket definition that the session saw.
     if (context.pending) await context.settled();
     if (batch !== undefined) await batches.switchTo(batch, shard);
     for (const since = clock.monotonic(); ; await sleep(clock, RETRY_MS)) {
@@ -184,8 +188,8 @@ export class BucketRoutes {
   }
 
   /**
-   * Runs writes on several parts and returns their results. If one fails, the others may still have
-   * been applied.
+   * Runs writes on several shards of a bucket and returns their results. If one fails, the others
+   * may still have been applied.
    */
   async writeToParts<T>({ context }: BucketTarget, writes: () => Promise<T>[]): Promise<T[]> {
     if (context.transaction !== undefined)
@@ -218,12 +222,14 @@ export class BucketRoutes {
     const { branches, parts } = this.host;
     const own = must(context.transaction);
     const address = branches.addressOf(context);
-    // The transaction has no coordinator, because it began when all buckets were on the meta shard.
+    // Fail a transaction that has no coordinator. It began when all buckets were on the meta shard,
+    // and cannot reach other shards.
     if (address === undefined) throw bucketMovedError(call.request.bucket);
     const isWrite = isWriteCall(call.name) && call.mode !== "trial" && call.mode !== "receipt";
     try {
       await branches.service.call(address.process, "enlist", address, shard, isWrite);
-      // After a handover, the coordinator may reach the shard before this process does.
+      // Wait for this process's link to the shard. After a change of leader, the coordinator's
+      // process may have reconnected first.
       if (this.host.links.linkToken(shard) === undefined) await this.host.links.whenUp(shard);
       const transaction = { ...address, isIsolated: parts.buckets.locks.isIsolated(own) };
       const result = await this.#server.call(shard, { ...call, transaction }, context);

@@ -1,6 +1,7 @@
 /**
- * Copies the definitions of buckets that have a placement, and the watched scopes, from the meta
- * shard to all other shards. A change is acknowledged when all linked processes have received it.
+ * Copies the definitions of buckets that are assigned to shards, and the scopes that change streams
+ * watch, from the meta shard to all other shards. A change is acknowledged when all linked
+ * processes have received it.
  *
  * Unlike the rows of meta-copy.ts, a definition can be locked by a prepared transaction that is
  * waiting for the meta shard. So a process replies before it has stored the definition, and delays
@@ -80,7 +81,8 @@ export class CatalogCopy {
       resend: (from) => this.#sendAll(from),
     });
     shard.attach({ rebuild: () => void (this.#hasRemoteBuckets = undefined) });
-    // Nothing is sent until a bucket is placed, so earlier releases never see these calls.
+    // Track only the buckets that are assigned to shards. Nothing is sent until there is one, so
+    // older software versions never receive catalog calls.
     if (links.own === META_SHARD) {
       for (const [key, row] of shard.tip.range(definitions.start, definitions.end)) {
         if (isPlaced(row)) this.#rows.set(key, Buffer.from(row));
@@ -136,8 +138,8 @@ export class CatalogCopy {
       const old = this.#host.shard.tip.get(key);
       const row = operation.get(key);
       const placed = row !== undefined && isPlaced(row) ? Buffer.from(row) : undefined;
-      // A change that only records arrays in this shard's part is not sent, because it would make
-      // transactions on other shards conflict.
+      // Skip buckets without a placement. Also skip a change that only records which indexed fields
+      // contain arrays on this shard, because it would make transactions on other shards conflict.
       if ((!placed && !isPlaced(old)) || isSameDefinition(old, row)) return;
       (rows ??= new Map()).set(key, placed);
     };
@@ -169,7 +171,8 @@ export class CatalogCopy {
       const timer = clock.after(COPY_MS_MAX, () => links.drop(other));
       await this.#service.call(other, "update", update).finally(() => timer.cancel());
     });
-    // A process that misses the update receives the full catalog when it reconnects.
+    // Ignore failed calls: a process that misses the update receives the full catalog when it
+    // reconnects.
     await Promise.allSettled(calls);
   }
 

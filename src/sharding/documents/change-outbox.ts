@@ -37,7 +37,10 @@ interface Calls {
 }
 
 export class ChangeOutbox {
-  /** Set during an operation that may store changes although nothing is watched yet. */
+  /**
+   * True while first-watch.ts runs an operation that starts a change history. That operation may
+   * store changes although nothing is watched yet.
+   */
   isBeginning = false;
   readonly #host: Host;
   readonly #service: LinkService<Calls>;

@@ -237,7 +237,8 @@ class CrossShardPipeline implements PipelineSources {
       await context.settled();
       return results;
     } catch (error) {
-      // Some documents may have been merged, so the router must not retry the pipeline.
+      // Report a moved bucket as an unknown outcome, so that the router does not retry the
+      // pipeline. Some documents may already have been merged.
       throw isBucketMovedError(error) ? lostResponseError() : error;
     } finally {
       results.close();

@@ -62,7 +62,8 @@ export function insertDivided(
 ): MaybePromise<InsertResult> {
   const { once, documents } = request;
   const layout = placementOf(target.bucket);
-  // A retry must choose the same shard.
+  // For documents that can go to any shard, derive the shard from the retryable write's session and
+  // number, so that a retry chooses the same one.
   const any = once ? crc16(keyToBytes(once.session)) + Number(once.number % 64n) : undefined;
   const free = shardOfSlot(layout, any ?? routes.host.parts.random.below(SLOT_COUNT));
   const owners = documents.map((document) => shardOfNewDocument(layout, document) ?? free);

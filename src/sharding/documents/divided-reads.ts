@@ -172,8 +172,9 @@ export class DividedReads {
     const routes = this.#routes;
     const read = { shards: this.shardsOf(target, call.request), call };
     if (needsSnapshots(routes, target) && !merging.skip && this.isById(target, call.request)) {
-      // A concurrent shard key change can make the document appear twice or not at all. Exactly one
-      // result is correct without snapshots.
+      // Try a read by _id without coordinated snapshots first, and accept it if it finds exactly
+      // one document. A concurrent shard key change can make the document appear twice or not at
+      // all.
       const cursor = await this.#merged(
         target,
         await readPartsIndependently(routes, target, read),
@@ -203,8 +204,8 @@ export function sumOf<T>(items: readonly T[], numberOf: (item: T) => number): nu
 }
 
 /**
- * Merges the statistics of two parts. Numbers are summed at any depth, and other values are taken
- * from `a`.
+ * Merges the statistics of two shards' parts of a bucket. Numbers are summed at any depth, and
+ * other values are taken from `a`.
  */
 export function sumStatistics<T>(a: T, b: T): T {
   if (typeof a === "number" && typeof b === "number") return (a + b) as T;

@@ -101,8 +101,8 @@ export class DividedWrites {
     const attempt = async (tries: number): Promise<DocumentResultOf<Name>> => {
       const cursor = this.#reads.find(target, { ...options, ...effectiveFilter(request) });
       const found = await firstDocument(cursor);
-      // Receipts are checked after the search, because an earlier attempt may still be moving the
-      // document.
+      // Check whether an earlier attempt of this retryable write was applied. Do so after the
+      // search, because that attempt may still be moving the document.
       const done = await this.#shardWithReceipt(target, shards, call);
       if (done !== undefined) return routes.send(target, done, call);
       checkInterrupt();

@@ -35,8 +35,8 @@ export function coordinatedTransaction(host: DocumentsHost, session: Session): T
     async begin(isExclusive) {
       try {
         await coordinator.begin(isExclusive, true);
-        // Without a consistent snapshot of all shards, snapshot isolation could read half of
-        // another transaction unnoticed.
+        // Abort if there is no consistent snapshot of all shards, because the transaction could
+        // read half of another transaction unnoticed.
         if (isExclusive !== true && !coordinator.isAligned) throw abortedError(reasonProcessDown);
         coordinator.use(META_SHARD, false);
       } catch (error) {
@@ -64,7 +64,8 @@ export function coordinatedTransaction(host: DocumentsHost, session: Session): T
 
 function keepForRetry({ clock }: DocumentsHost, session: Session, coordinator: Coordinator): void {
   const expire = (): void => {
-    // Closing would roll back a transaction that the session has begun without this coordinator.
+    // Postpone closing the coordinator while the session has an open transaction. Closing would
+    // roll it back, even if it began without this coordinator.
     if (session.transaction !== undefined && session.transaction.endedBy === undefined) {
       kept.timer = clock.after(RETRY_MS_MAX, expire);
       return;
@@ -95,7 +96,8 @@ export async function transactWithRetries<T>(
         await coordinator.end();
         return result;
       } catch (error) {
-        // Separate snapshots can show a document both before and after it has changed its shard.
+        // Retry a duplicate key error with a consistent snapshot. Separate snapshots can show a
+        // document on both its old and its new shard.
         const isDoubtful = isCronosError(error, "ALREADY_EXISTS") && !coordinator.isAligned;
         aligns ||= isDoubtful;
         coordinator.rollback();

@@ -1,6 +1,6 @@
 /**
- * Starts the change history of a scope that is watched for the first time. Its recent changes exist
- * only in each shard's memory, and are collected in three steps:
+ * Starts the change history of a scope that a change stream watches for the first time. Its recent
+ * changes exist only in each shard's memory, and are collected in three steps:
  *
  *   1. The other shards send their recent changes, and use their outboxes for later changes.
  *   2. The meta shard stores the recent changes in time order. Outboxes wait until then.

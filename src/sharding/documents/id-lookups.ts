@@ -31,8 +31,8 @@ export interface TransactionLookup {
 export interface TransactionLookupReply {
   readonly taken: readonly Key[];
   /**
-   * The transaction's changes to the rows that are absent here. The requesting shard takes over
-   * reporting them to change streams.
+   * The transaction's change events for the requested documents that this shard no longer has. The
+   * requesting shard takes over reporting them to change streams.
    */
   readonly changes: readonly WrittenDocument[];
 }
@@ -44,8 +44,8 @@ export class IdLookups {
   readonly #outbox: ChangeOutbox;
   readonly #autocommit = new IdReservations();
   /**
-   * The reservations of each transaction, whose statements can run concurrently and compete for an
-   * _id.
+   * The _id reservations of each transaction, whose statements can run concurrently and compete for
+   * an _id.
    */
   readonly #byTransaction = new WeakMap<InteractiveTransaction, IdReservations>();
   /** The ids that this shard has generated for open transactions. */
@@ -129,7 +129,8 @@ export class IdLookups {
     const transaction = branches.transactionAt(address);
     const reservations = this.reservationsOf(transaction);
     if (parts.changes.hasWatchedScopes) {
-      // Earlier changes of these documents must be in the change log before the transaction's.
+      // Wait until earlier changes of these documents are in the meta shard's change log, so that
+      // they precede the transaction's changes.
       await transaction.pending?.settled;
       await this.#outbox.catchUp();
     }

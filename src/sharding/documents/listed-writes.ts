@@ -60,7 +60,7 @@ export class IdListWrite<Name extends "update" | "delete"> {
       const { filter: given, ids, collation, hint, let: variables } = this.#write.call.request;
       const filter = ids === undefined ? given : restrictFilterToIds(given, ids);
       const lists = await this.#list({ filter, collation, hint, let: variables });
-      // An invalid update must fail even if nothing matches.
+      // If nothing matches, still send one empty list of ids, so that an invalid update fails.
       if (lists.flat().length === 0) must(lists[0]).push([]);
       await this.#writeAll(lists, 1).catch((error: unknown) => {
         if (isCronosError(error, "UNAVAILABLE")) throw lostResponseError();

@@ -29,13 +29,16 @@ import type { DocumentsHost } from "./documents-host.ts";
 import type { BucketPartsHost } from "./part-server.ts";
 
 /**
- * How long new calls are held while a long write finishes. After that, calls resume for
+ * How long new calls are paused while a long write finishes. After that, calls resume for
  * `DRAIN_PAUSE_MS` before the next attempt.
  */
 const DRAIN_MS_MAX = 500;
 const DRAIN_PAUSE_MS = 2_000;
 const DRAINS_MAX = 30;
-/** The longest time for which calls are held at once when writes outpace the copy. */
+/**
+ * The longest single pause of client calls when writes to the bucket are faster than it can be
+ * copied.
+ */
 const THROTTLE_MS_MAX = 100;
 
 export interface BucketMoveHost extends BucketPartsHost {
@@ -53,7 +56,7 @@ export async function moveBucket(
   if (!steps.isDone) throw moveInterruptedError();
 }
 
-/** Cancels all unfinished bucket moves, drops their copies, and lets held calls continue. */
+/** Cancels all unfinished bucket moves, drops their copies, and lets paused calls continue. */
 export function cancelBucketMoves(host: DocumentsHost): Promise<void> {
   const {
     shard,

@@ -37,7 +37,10 @@ import type { UniqueIds } from "./unique-ids.ts";
 import { fromWire, decodeWireReply, toWire, encodeWireReply } from "./wire.ts";
 import type { WriteBatches } from "./write-batches.ts";
 
-/** One more than MongoDB's first batch, so that a result of that size is known to have ended. */
+/**
+ * The number of documents in a cursor's first reply. It is one more than MongoDB's first batch, to
+ * reveal whether the result ends with that batch.
+ */
 const FIRST_DOCUMENTS = 102;
 const BATCH_DOCUMENTS = 5_000;
 const BATCH_BYTES = 1024 * 1024;

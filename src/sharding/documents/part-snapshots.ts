@@ -71,7 +71,10 @@ export class PartSnapshots {
     });
   }
 
-  /** The caller must have waited for the prepared transactions that write to the bucket. */
+  /**
+   * Takes this shard's snapshot for a read. The caller must have waited for the prepared
+   * transactions that write to the bucket.
+   */
   async take(reader: number, bucketId: number, { id, pins }: SnapshotRequest): Promise<void> {
     const { shard, clock, parts, links } = this.#host;
     const link = links.linkToken(reader);
@@ -97,8 +100,8 @@ export class PartSnapshots {
   }
 
   /**
-   * Returns the snapshot and releases its pin. The caller must release the view. Throws if the
-   * snapshot was dropped.
+   * Returns the snapshot and lets the shard key changes that it has blocked continue. The caller
+   * must release the view. Throws if the snapshot was dropped.
    */
   use(id: string): PartSnapshot {
     if (!this.#unused.has(id)) throw snapshotLost();

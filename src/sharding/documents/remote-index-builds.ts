@@ -44,7 +44,8 @@ export class RemoteIndexBuilds {
   async build(bucket: Bucket, indexId: number): Promise<void> {
     const { shard, clock, parts } = this.#host;
     const service = this.#service;
-    // Once the index definition is durable here, the other shards have received it.
+    // Wait until the index definition is durable here, which implies that the other shards have
+    // received it.
     await shard.tipDurable();
     const forget = (): void => void this.progress.delete(indexId);
     if (!this.progress.has(indexId)) parts.builder.build(indexId).then(forget, forget);

@@ -34,8 +34,8 @@ export class ReplicaDocuments {
     const clock = shardParts.queryClock;
     const catalog = {
       hasRemoteBuckets: true,
-      // Both the sender and the receiver of every call check this, so it is where the replica is
-      // refreshed.
+      // Refreshes the replica as a side effect, because both the sender and the receiver of every
+      // call read this property.
       get isCurrent(): boolean {
         engine.refresh("keys");
         return true;

@@ -1,4 +1,4 @@
-/** Runs a read on several parts of a bucket, so that it sees each document exactly once. */
+/** Runs a read on several shards of a bucket, so that it sees each document exactly once. */
 import { must } from "../../base/assert.ts";
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
@@ -27,7 +27,10 @@ export function needsSnapshots({ host }: BucketRoutes, { context, bucket }: Buck
   return host.uniqueIds?.isSupported(bucket) === true;
 }
 
-/** Returns the results in the order of the shards. */
+/**
+ * Reads from several shards so that each document is seen exactly once. Returns the results in the
+ * order of the shards.
+ */
 export function readPartsConsistently<Name extends DocumentCallName>(
   routes: BucketRoutes,
   target: BucketTarget,
@@ -79,7 +82,10 @@ export async function readPartsIndependently<Name extends DocumentCallName>(
   }
 }
 
-/** Pins the highest shard, and then takes the snapshots of the others. See part-snapshots.ts. */
+/**
+ * Blocks shard key changes on the highest-numbered shard, and then takes the snapshots of the
+ * others. See part-snapshots.ts.
+ */
 async function takeSnapshots(
   routes: BucketRoutes,
   target: BucketTarget,

@@ -43,7 +43,10 @@ import type {
 import type { IdReservation } from "./id-reservations.ts";
 import { fromWire, toWire } from "./wire.ts";
 
-/** Release 0.2.0 lacks this service, as well as part-snapshots.ts and listed-writes.ts. */
+/**
+ * The name of the link service for _id lookups. Version 0.2.0 lacks it, and also lacks the features
+ * of part-snapshots.ts and listed-writes.ts.
+ */
 const SERVICE = "document ids";
 /** The maximum number of ids in one lookup. The other shard checks them without yielding. */
 const LOOKUP_IDS = 1_000;
@@ -82,13 +85,16 @@ export class UniqueIds {
     this.#parts = { host, lookups, service };
   }
 
-  /** Returns false during a rolling upgrade, while a shard of the bucket runs release 0.2.0. */
+  /** Returns false during a rolling upgrade, while a shard of the bucket runs version 0.2.0. */
   isSupported(bucket: Bucket): boolean {
     const { links } = this.#parts.host;
     return !placementOf(bucket).shards.some((shard) => links.lacksService(shard, SERVICE));
   }
 
-  /** Runs a call that passes each new document to `ids`. */
+  /**
+   * Calls `run` with an _id uniqueness check, to which `run` must pass each document that it
+   * inserts.
+   */
   withIdCheck<T>(
     call: InsertContext,
     run: (ids: IdUniquenessCheck) => MaybePromise<T>,
@@ -136,8 +142,8 @@ class IdCheck implements IdUniquenessCheck {
       throw new CronosError(code, message, { details: { ...details, holder: state } });
     }
     assert(state !== "asking", "A call must not write while it waits for the other shards");
-    // An atomic context here is always a trial run. It cannot wait for a lookup, and is undone
-    // anyway.
+    // Undo the write, and rerun it after the _id was looked up on the other shards. An atomic
+    // context skips this: it is always a trial run, which cannot wait and is undone anyway.
     if (state === "undecided" && !context.isAtomic) {
       throw new DocumentLockedError(new RowsLockedError((run) => this.#decide().then(run)));
     }

@@ -24,7 +24,8 @@ export function toWire(value: unknown): unknown {
   if (value instanceof ObjectId) return [OBJECT_ID, value.hex];
   if (Array.isArray(value)) {
     if (!Buffer.isBuffer(value[0])) return [LIST, value.map(toWire)];
-    // The serializer calls back into JavaScript for each buffer, but not for a string.
+    // Send the documents as one string, because the serializer would call back into JavaScript for
+    // each buffer.
     return [DOCUMENTS, Buffer.concat(value).toString("latin1")];
   }
   if (needsNoEncoding(value)) return value;

@@ -119,7 +119,7 @@ export class WriteBatches {
   contextOf(from: number, batch: number, namespace: string): CallContext {
     const open = () => this.#host.openSession().context;
     const context = getOrCreate(must(this.#served[from]), batch, open).inNamespace(namespace);
-    // An earlier batch of the same client may not be durable yet.
+    // Read the newest state, because an earlier batch of the same client may not be durable yet.
     context.seeNewest();
     return context;
   }

@@ -25,7 +25,10 @@ import type { CoordinatorHost } from "../transactions/coordinator.ts";
 import { LockPlan } from "./several-keys.ts";
 import { runAcrossShards } from "./cross-shard-work.ts";
 
-/** The longest time that an unanswered offer blocks the later waiters in the queue. */
+/**
+ * The longest time for which later waiters on a key are blocked while the first waiter's process,
+ * told that the key has an element, has not answered.
+ */
 const OFFER_MS_MAX = 2_000;
 const RETRY_MS = 100;
 const cancelled = new Error("The wait has ended");
@@ -63,7 +66,7 @@ interface Wait extends WaitingCaller {
   readonly reject: (error: unknown) => void;
   local: KeyWait<unknown> | undefined;
   watched: Map<number, Key[]>;
-  /** The keys that were offered and have not been tried yet. */
+  /** The keys that their shards have reported as ready, and that have not been tried yet. */
   readonly offers: Set<Key>;
   /** The tail of the promise chain that runs this wait's attempts one at a time. */
   attempts: Promise<void>;

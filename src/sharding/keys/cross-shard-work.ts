@@ -98,14 +98,14 @@ export class CrossShardWork {
   readonly #hooks: (() => void)[] = [];
   /**
    * Maps shortened keys to full keys. A row key has only the start of a long key, which does not
-   * determine its slot.
+   * determine its hash slot.
    */
   readonly #longKeys = new Map<Key, Key>();
   /** The owning shard of each header row, and of each prefix of field or element rows. */
   readonly #owners = new Map<Key, number>();
   /**
-   * The seed of the next operation. A rerun must pick the same random members, or it would miss
-   * different rows each time.
+   * The random seed of the next operation. A rerun must pick the same random members, or it would
+   * need different unfetched rows each time.
    */
   #seed: number;
 
@@ -119,7 +119,10 @@ export class CrossShardWork {
     this.#view = layered(this.#guesses, layered(this.#writes, this.rows));
   }
 
-  /** Whether an operation has missed rows since the last fetch(). */
+  /**
+   * Whether an operation has tried to read unfetched rows since the last fetch(), which makes its
+   * outcome provisional.
+   */
   get isGuessing(): boolean {
     return this.rows.hasMisses;
   }
@@ -134,7 +137,10 @@ export class CrossShardWork {
     }
   }
 
-  /** Fetches rows and reruns the operation until it misses none, and returns its result. */
+  /**
+   * Fetches rows and reruns the operation until it has all rows that it reads, and returns its
+   * result.
+   */
   async complete<T>(keys: readonly Key[], operation: () => T): Promise<T> {
     this.expect(keys);
     for (;;) {
@@ -165,7 +171,10 @@ export class CrossShardWork {
     }
   }
 
-  /** Discards the guessed writes, then locks and fetches the missed rows. */
+  /**
+   * Discards the writes that were computed from incomplete data, then locks and fetches the missing
+   * rows.
+   */
   async fetch(): Promise<void> {
     const { names, others } = this.rows.takeMisses();
     const byShard = new Map<number, RowRequest[]>();

@@ -40,7 +40,7 @@ interface Body {
 }
 
 export interface MissedRows {
-  /** The keys of the header rows that were missed. */
+  /** The keys of the header rows that were read but have not been fetched. */
   readonly names: readonly Key[];
   readonly others: readonly (readonly [shard: number, request: RowRequest])[];
 }
@@ -56,8 +56,8 @@ export class FetchedRows implements ReadView {
   readonly #local: ReadView;
   readonly #values = new Map<Key, Uint8Array | undefined>();
   /**
-   * The fetched bodies, by row prefix. Headers are read first, so a prefix that is missing here has
-   * no rows.
+   * The fetched field or element rows, by row prefix. Headers are read first, so a prefix that is
+   * missing here has no rows.
    */
   readonly #bodies = new Map<Key, Body>();
   readonly #missedNames = new Set<Key>();
@@ -172,7 +172,10 @@ export class FetchedRows implements ReadView {
     return this.#bodies.get(bodyPrefix(row) ?? "");
   }
 
-  /** Records a miss. For each key, only the first missed range in each direction is kept. */
+  /**
+   * Records a read of unfetched rows. For each key, only the first such range in each direction is
+   * kept.
+   */
   #miss(body: Body, request: RowRequest): void {
     const requests = this.#missed.get(body) ?? new Map<Key, RowRequest>();
     const id = typeof request === "string" ? request : `${request.reverse} ${request.isOptional}`;
@@ -185,7 +188,7 @@ function readAhead({ fetches }: Body): number {
   return READ_AHEAD_BYTES * (fetches + 1) ** 2;
 }
 
-/** Returns the fetched span in which a scan can continue from `bound`, if any. */
+/** Returns the fetched range of rows in which a scan can continue from `bound`, if any. */
 function spanAt({ spans }: Body, bound: Key, reverse: boolean): RowSpan | undefined {
   return spans.findLast(({ start, end }) => {
     return reverse ? start < bound && bound <= end : start <= bound && bound < end;

@@ -32,7 +32,7 @@ export class LockPlan {
   /** The keys to lock, by shard and namespace id. */
   readonly #keys = new Map<number, Map<number, Key[]>>();
   readonly #whole = new Set<number>();
-  /** The lock stripes of ordered maps, by namespace id. */
+  /** The lock names that cover the entries of ordered maps (see lock-names.ts), by namespace id. */
   readonly #stripes = new Map<number, Set<Key>>();
   #holdsMeta = false;
   #usesBuckets = false;
@@ -222,7 +222,7 @@ export async function sliceAcrossShards(
       shards.map((shard) => coordinator.operate({ ...use, shard }, "slice", request)),
     );
   };
-  // While slots move, lock all shards. Otherwise a key that moves between the reads could be
+  // While hash slots move, lock all shards. Otherwise a key that moves between the reads could be
   // missed.
   const slices = await (isMoving
     ? withKeysLocked(coordinator, { namespace, keys, isWrite: false }, read)

@@ -22,7 +22,10 @@ import type { LocalShard } from "./local-shard.ts";
 import { logEndKind, readShardIdentity } from "../../engine/layout/rows.ts";
 import type { ShardIdentity } from "../../engine/layout/rows.ts";
 
-/** How long a shutdown waits for the other processes to confirm the report. */
+/**
+ * How long a shutdown waits for the other processes to confirm that they have received this shard's
+ * last log index.
+ */
 const REPORT_MS_MAX = 2_000;
 
 interface LogEnd {
@@ -82,7 +85,8 @@ export class LogEndGuard implements LinkHandshake {
    */
   async sync(): Promise<void> {
     const { durableIndex } = this.#own.shard;
-    // With fsync-mode periodic, a power loss could otherwise undo a position that was reported.
+    // Sync before reporting the position, because with fsync-mode periodic a power loss could undo
+    // it.
     await this.#own.log.sync().catch(() => {});
     this.#index = durableIndex;
   }
@@ -125,7 +129,8 @@ export class LogEndGuard implements LinkHandshake {
       return false;
     }
     if (isRefused || this.refusal !== undefined) return false;
-    // A new shard must supersede the stored position of a removed shard with the same number.
+    // Give a new shard a later time than the peer has stored for its number, so that the log
+    // position of a removed shard with that number becomes obsolete.
     const since = own?.since ?? Math.max(shard.now, (yours?.since ?? 0) + 1);
     if (own === undefined || readLocalLogState(shard.tip).refused?.[0] === other) {
       void this.#store(logEndKind, { since });
@@ -178,7 +183,8 @@ export class LogEndGuard implements LinkHandshake {
       });
       await shard.tipDurable();
     } catch {
-      // A shard that cannot write reports that elsewhere, and must still serve reads.
+      // Ignore the failure. A shard that cannot write reports that elsewhere, and must still serve
+      // reads.
     }
   }
 }

@@ -112,12 +112,14 @@ export class MetaCopy {
       given: (_from, state) => users.follow(state),
       denied: (_from, entry) => users.denials.add(entry),
     });
-    // An ordered map may have moved here after its namespace was purged.
+    // When hash slots have finished moving, drop the ordered maps of purged namespaces. One may
+    // have moved here after the purge.
     own.routes.onChange(() => void (own.routes.map.isMoving || this.#purgeMapsSoon()));
     if (links.own === META_SHARD) this.#lead();
     else {
       users.denials.onEntry((entry) => this.#service.notify(META_SHARD, "denied", entry));
-      // A rebuild means that writes were rolled back, possibly including copied rows.
+      // After a rollback, treat the rows copied from the meta shard as outdated, because some may
+      // have been undone.
       shard.attach({ rebuild: () => this.#fallBehind(shard.cause) });
     }
   }
@@ -167,7 +169,7 @@ export class MetaCopy {
       const timer = clock.after(COPY_MS_MAX, () => links.drop(other));
       await this.#service.call(other, "changed", changes).finally(() => timer.cancel());
     });
-    // A process that misses the change receives all rows when it reconnects.
+    // Ignore failed calls: a process that misses the change receives all rows when it reconnects.
     await Promise.allSettled(calls);
   }
 
@@ -198,7 +200,8 @@ export class MetaCopy {
 
   #receive(changes: readonly Change[]): void {
     const { shard, routes, namespaces } = this.#own;
-    // One transaction can remove a namespace path and assign it to another namespace.
+    // Reload the namespaces afterwards if an existing path changes. One transaction can remove a
+    // path and assign it to another namespace.
     const isReplaced = changes.some(
       ([key]) => key.startsWith(childRowPrefix) && shard.tip.get(key),
     );

@@ -17,13 +17,13 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { LocalShard } from "./local-shard.ts";
 
 /**
- * The maximum duration of a hold. A client that does not read its replies must not delay other
- * clients' notifications forever.
+ * The longest time for which a key's notifications are delayed. A client that does not read its
+ * replies must not delay other clients' notifications forever.
  */
 const HOLD_MS_MAX = 10_000;
 
 interface Calls {
-  /** Places a hold. The call returns when the hold ends. */
+  /** Delays the notifications of the named keys. The call returns when the delay ends. */
   hold(id: number, names: readonly string[]): void;
   release(id: number): void;
   released(names: readonly string[]): void;
@@ -37,7 +37,10 @@ export interface HeldKeys {
 export class NotificationHolds {
   readonly #own: LocalShard;
   readonly #service: LinkService<Calls>;
-  /** For each held key, a promise that resolves when all holds placed on it so far have ended. */
+  /**
+   * For each key whose notifications are delayed, a promise that resolves when all delays requested
+   * so far have ended.
+   */
   readonly #held = new Map<string, Promise<unknown>>();
   readonly #releases = createPerShard(() => new Map<number, () => void>());
   /**
@@ -46,7 +49,7 @@ export class NotificationHolds {
    */
   readonly #unsent = createPerShard(() => new Map<Promise<void>, string[]>());
   /**
-   * The links that have rejected a call, because they are closed or their peer runs release 0.2.0.
+   * The links that have rejected a call, because they are closed or their peer runs version 0.2.0.
    */
   readonly #unsupported = new WeakSet<object>();
   #lastId = 0;
@@ -60,7 +63,7 @@ export class NotificationHolds {
     });
     own.links.onDown((shard) => {
       this.#releases[shard]?.forEach((release) => release());
-      // The restarted process numbers its holds from 1 again.
+      // Start a new map, because a restarted process reuses the ids of its hold() calls.
       this.#releases[shard] = new Map();
     });
     own.keys.heldUntil = (namespaceId, key) => {
@@ -69,7 +72,7 @@ export class NotificationHolds {
     };
   }
 
-  /** Holds keys of a shard until the promise resolves. */
+  /** Delays the notifications of keys on a shard until the promise resolves. */
   add(shard: number, { namespaceId, keys }: HeldKeys, until: Promise<void>): void {
     const unsent = this.#unsent[shard];
     if (unsent === undefined) return;
@@ -78,7 +81,10 @@ export class NotificationHolds {
     for (const key of keys) names.push(nameOf(namespaceId, key));
   }
 
-  /** Must be called before commands are sent to the shard, so that their holds arrive first. */
+  /**
+   * Sends the queued requests to delay notifications. It must be called before commands are sent to
+   * the shard, so that these requests arrive first.
+   */
   flush(shard: number): void {
     const unsent = this.#unsent[shard];
     if (unsent === undefined || unsent.size === 0) return;
@@ -91,8 +97,8 @@ export class NotificationHolds {
   }
 
   /**
-   * Resolves when the current holds on the keys have ended. Returns undefined if there are no
-   * holds.
+   * Resolves when the current delays of the keys' notifications have ended. Returns undefined if
+   * there are none.
    */
   released({ namespaceId, keys }: HeldKeys): Promise<unknown> | undefined {
     const { links, routes, clock } = this.#own;

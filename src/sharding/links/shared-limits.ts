@@ -17,7 +17,10 @@ const REPORT_MS = 100;
 type Held = LimitSubject["elsewhere"];
 type Counts = readonly (readonly [LimitName, number])[];
 
-/** The usage report for one subject. `taken` and `refused` count from the previous report. */
+/**
+ * A process's usage of the limits of one subject. `taken` and `refused` are the amounts admitted
+ * and rejected since its previous report.
+ */
 interface UsageReport extends Held {
   readonly subject: string;
   readonly taken: Counts;

@@ -1,4 +1,7 @@
-/** After one EVAL, clients send EVALSHA for any keys. So all shards must know the script. */
+/**
+ * Sends each new script to all other shards, because after one EVAL a client may send EVALSHA for
+ * keys on any shard.
+ */
 import type { Links } from "../../cluster/links.ts";
 import type { Scripts } from "../../engine/scripts/scripts.ts";
 

@@ -52,14 +52,14 @@ export async function dropPurgedMaps(parts: Parts): Promise<void> {
     rowsWithPrefix(tip, childRowPrefix).map(([, row]) => decodeNamespace(row).id),
   );
   const nextId = nextNamespaceId(tip);
-  // The purge could still be rolled back until it is durable.
+  // Wait until the namespaces' purge is durable, because it could still be rolled back.
   await parts.shard.tipDurable();
   const isPurged = (id: number): boolean =>
     id !== globalNamespaceId && id < nextId && !known.has(id);
   await dropMaps(parts, (id) => isPurged(baseNamespaceId(id)));
 }
 
-/** The id of the first namespace whose map has a row here. */
+/** Returns the id of the first namespace whose ordered map has a row on this shard. */
 export function firstNamespaceWithMap(
   view: ReadView,
   from: Key = allMapRows.start,

@@ -23,12 +23,12 @@ interface Arriving {
 
 export class IncomingElements {
   readonly #own: LocalShard;
-  /** The key whose elements each branch is receiving. */
+  /** The key whose elements each transaction branch (branch.ts) is receiving. */
   readonly #begun = new WeakMap<Branch, Key>();
 
   /**
-   * Removes incomplete copies. Prepared transactions must already have their locks, because one of
-   * them may contain the header.
+   * Removes the elements of keys whose header never arrived. Prepared transactions must already
+   * have their locks, because one of them may contain the header.
    */
   constructor(own: LocalShard) {
     this.#own = own;

@@ -1,6 +1,6 @@
 /**
- * Moves the keys of reassigned slots from their former shard (the source) to their new owner, while
- * clients use them.
+ * Moves the keys of reassigned hash slots from their former shard (the source) to their new owner,
+ * while clients use them.
  *
  * Once the slot map has changed, all commands go to the new owner. A command that does not find its
  * key there *fetches* it first, and the source *drains* the remaining keys in the background. Both
@@ -114,7 +114,8 @@ export class KeyMover {
     const { routes, locks, links, shard, clock } = this.#host;
     await routes.whenVersion(version);
     routes.check(version);
-    // Transactions that were routed by the previous slot map may still add keys.
+    // Wait for transactions that were routed by the previous slot map, because they may still add
+    // keys.
     await locks.whenReleased();
     for (let from: Key | undefined = headerRowPrefix; from !== undefined;) {
       routes.check(version);
@@ -135,7 +136,7 @@ export class KeyMover {
       for (const [owner, keys] of byOwner) await this.#handOver(keys, owner, map);
       await new Promise<void>((resolve) => clock.soon(resolve));
     }
-    // Moves that the new owners have requested with fetch() may still be in progress.
+    // Wait for the key moves that the new owners have requested with fetch().
     await locks.whenReleased();
     await shard.tipDurable();
   }
@@ -194,7 +195,7 @@ export class KeyMover {
       for (const placed of keys) {
         const header = shard.tip.get(nameOf(placed));
         const each = header && (await this.#copy({ coordinator, owner }, placed, header));
-        // A value may be nearly as large as a transaction.
+        // Leave a large value for the next transaction, because it may nearly fill one by itself.
         if (each !== undefined && count > 0 && each[1].header.length > STEP_BYTES) break;
         count++;
         if (each === undefined) continue;

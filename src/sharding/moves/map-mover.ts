@@ -1,6 +1,6 @@
 /**
- * Moves ordered maps to the owners of their slots, while clients use them. A range needs its whole
- * map in one place, so maps cannot be fetched on demand as keys are:
+ * Moves ordered maps to the owners of their hash slots, while clients use them. A range needs its
+ * whole map in one place, so maps cannot be fetched on demand as keys are:
  *
  *   copy ahead   the future owner pulls pieces (row-mover.ts); the source serves the clients
  *   arrive       the placement has changed, so the source rejects calls. They wait at the owner for
@@ -26,7 +26,10 @@ import { ShardPlacement } from "../../engine/layout/placement.ts";
 import type { StoredPlacement } from "../../engine/layout/placement.ts";
 import { nextPlacementKey, receivedMapsKind, decodePlacement } from "../../engine/layout/rows.ts";
 
-/** The second round copies what was written while other shards finished the first. */
+/**
+ * The number of copy rounds before the ordered maps change their owner. The second round copies
+ * what was written while other shards finished the first.
+ */
 const ROUNDS_AHEAD = 2;
 const PIECE_ROWS = 1_024;
 
@@ -40,14 +43,14 @@ export class OrderedMapMover {
   readonly #own: LocalShard;
   readonly #service: LinkService<Calls>;
   /**
-   * Transfers the rows. With each piece, the source sends a stamp that is later than all its
+   * Transfers the rows. With each piece, the source sends a commit stamp that is later than all its
    * writes.
    */
   readonly #rows: RowMover<StoredPlacement, Uint8Array>;
   readonly #arrivals = new Map<number, Promise<void>>();
   /**
-   * The number of sweeps and copies started. A sweep stops when this changes, so that it cannot
-   * drop a newer copy.
+   * Counts the copies and cleanups of ordered maps that have started. A cleanup stops when this
+   * changes, so that it cannot drop newly copied rows.
    */
   #jobs = 0;
 
@@ -62,7 +65,8 @@ export class OrderedMapMover {
       lastWrite: async ({ version }) => {
         await routes.whenVersion(version);
         routes.check(version);
-        // Transactions that were routed by the previous placement may still write.
+        // Wait for transactions that were routed by the previous placement, because they may still
+        // write.
         await own.locks.whenReleased();
         await own.shard.tipDurable();
       },
@@ -130,7 +134,7 @@ export class OrderedMapMover {
     return this.#own.shard.tip.get(nextPlacementKey) === undefined;
   }
 
-  /** The sources whose maps have not arrived here. */
+  /** The source shards whose ordered maps have not arrived on this shard yet. */
   get awaited(): readonly number[] {
     const { routes, links, shard } = this.#own;
     if (!routes.map.maps.isMoving) return [];
@@ -173,7 +177,7 @@ export class OrderedMapMover {
 
   /**
    * Pulls the maps from a source, resuming an earlier copy if possible. Returns the source's last
-   * stamp.
+   * commit stamp.
    */
   async #pull(source: number, next: ShardPlacement): Promise<Uint8Array> {
     const { routes } = this.#own;

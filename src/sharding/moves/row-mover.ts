@@ -92,7 +92,7 @@ export class RowMover<What, State> {
     links.onDown((other) => this.#stopSending(other));
   }
 
-  /** The copy from a source that can be continued, if there is one. */
+  /** Returns the unfinished transfer of rows from shard `source`, if there is one. */
   copyFrom(source: number): IncomingCopy<What> | undefined {
     return this.#incoming.get(source);
   }
@@ -150,7 +150,7 @@ export class RowMover<What, State> {
       check();
       return work(check);
     });
-    // The source does not send a piece twice, so a copy cannot continue after an error.
+    // Abandon the transfer after an error, because the source does not send a piece twice.
     copy.lastStep = done.catch(() => isCurrent() && this.#incoming.delete(copy.source));
     return done;
   }
@@ -163,7 +163,8 @@ export class RowMover<What, State> {
       outgoing.lastIndex = this.#shard.durableIndex;
     }
     const piece = await outgoing.sender.next(outgoing.lastIndex ?? this.#shard.durableIndex);
-    // The source may have dropped the rows meanwhile.
+    // Fail if the transfer was ended or replaced meanwhile, because this shard may have dropped the
+    // rows since.
     if (this.#outgoing.get(target) !== outgoing) throw this.#model.interrupted();
     return { piece, state: this.#model.stateOf(outgoing.what) };
   }

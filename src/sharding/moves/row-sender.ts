@@ -25,8 +25,8 @@ const READ_BYTES = 8 * 1024 * 1024;
 /** Reading the log pauses while this many changes are waiting to be sent. */
 const CHANGES_MAX = 16_384;
 /**
- * The copy should send twice as many bytes as clients write. It counts as outrun when it falls this
- * far behind that rate.
+ * The sender should send twice as many bytes as clients write. When it falls this many bytes behind
+ * that rate, it reports `isOutrun`.
  */
 const OUTRUN_BYTES = 4 * 1024 * 1024;
 
@@ -64,7 +64,7 @@ type PieceRow = readonly [key: Key, value: Uint8Array | undefined];
 export interface CopyPiece extends CopyProgress {
   /** The ranges to delete before `rows` are written. */
   readonly deleted: readonly KeyRange[];
-  /** A row without a value is deleted. */
+  /** The rows to write on the target. A row without a value is deleted. */
   readonly rows: readonly PieceRow[];
 }
 
@@ -89,8 +89,8 @@ export class RowSender {
   #owedBytes = 0;
 
   constructor(shard: Shard, moving: MovingRows) {
-    // With unordered ranges, #wasScanned() would be wrong, and changes to copied rows would be
-    // lost.
+    // Check that the ranges are in ascending order. Otherwise #wasScanned() would be wrong, and
+    // changes to copied rows would be lost.
     const bounds = moving.ranges.flat();
     const ascend = bounds.every((key, at) => key >= (bounds[at - 1] ?? ""));
     assert(ascend, "The ranges of a move must be in ascending order");
@@ -114,7 +114,8 @@ export class RowSender {
     // Send all range deletions first, because a late deletion would remove newer rows.
     if (this.#deleted.length === 0) {
       let bytes = this.#readChanged(rows);
-      // Two of the largest values would not fit into one operation.
+      // Add scanned rows only if the changed rows left room, because two values of the maximum size
+      // would not fit into one operation.
       if (bytes < 2 * PART_BYTES) bytes += this.#scan(rows);
       this.#owedBytes = Math.max(0, this.#owedBytes - bytes);
     }

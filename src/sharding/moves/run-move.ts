@@ -13,7 +13,7 @@ export interface MoveSteps<Placed> {
   begin(): Promise<void>;
   /**
    * Copies rows, and changes to rows that were already copied. Returns true when the rest is small
-   * enough to copy while calls are held.
+   * enough to copy while client calls are paused.
    */
   copy(round: number): Promise<boolean>;
   /** Makes new calls wait. This is the last step that can cancel the move. */
@@ -33,7 +33,8 @@ export async function runMove<Placed>(
     let round = 1;
     while (!(await steps.copy(round))) round++;
     const placed = await steps.hold();
-    // A failed write may still be in the log, so the move cannot be abandoned from here on.
+    // Retry until the new owner is stored. The move cannot be abandoned from here on, because a
+    // write that failed may still be in the log.
     await own.tasks.retryUntilDone("Storing the new owner", () => steps.switchTo(placed));
   } catch (error) {
     // Report the original error even if the cleanup fails. A shard that is down drops its copy when

@@ -74,8 +74,8 @@ export async function alignShards(
 }
 
 /**
- * Finds the cut without writing anything, so that a failure here preserves a previously recorded
- * cut.
+ * Finds mutually consistent positions in the shards' logs (the cut) without writing anything, so
+ * that a failure here preserves a previously recorded cut.
  */
 async function findCut(
   shards: readonly Connected[],
@@ -101,8 +101,8 @@ async function reachCut(
 ): Promise<ShutdownPosition[]> {
   const { disk } = parts;
   const meta = must(shards[META_SHARD]);
-  // Erase the old cut first. An interrupted flush leaves a store that reports its old position but
-  // has newer run files.
+  // Erase the previously recorded log positions first. An interrupted flush leaves a store that
+  // reports its old position but has newer run files.
   await nodeFile(disk, meta.path).write({ log: meta.logMadeAt });
   const reaching = shards.map(async ({ path, base, log, logMadeAt }, shard) => {
     const stopped = await applyLog(path, must(cut[shard]), { ...parts, base, stream: log });

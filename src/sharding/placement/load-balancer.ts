@@ -20,16 +20,19 @@ export const BALANCER_ROUND_MS = 10_000;
 
 /** A kind of data that the balancer places: topics or buckets. */
 export interface LoadUnitKind {
-  /** The units that were used since the last call, which was `seconds` ago. */
+  /**
+   * Returns the load of the topics or buckets that were used since the last call, which was
+   * `seconds` ago.
+   */
   measure(seconds: number): Promise<readonly LoadUnit[]> | readonly LoadUnit[];
-  /** The number of units on a shard, used or not. */
+  /** Returns the number of topics or buckets on a shard, whether or not they are in use. */
   countOn(shard: number): number;
 }
 
 export interface LoadBalancerParts {
   readonly clock: Clock;
   readonly links: Pick<Links, "linkToken" | "isClosed" | "olderNode">;
-  /** Returns the shards that own slots both now and in the plan. */
+  /** Returns the shards that own hash slots both now and in the shard plan. */
   readonly owners: () => readonly number[];
 }
 
@@ -40,7 +43,10 @@ export class LoadBalancer {
   readonly #kinds: LoadUnitKind[] = [];
   /** The load of each shard in the last round. */
   #loads: ReadonlyMap<number, number> = new Map();
-  /** The ids of the units whose move has failed. They are skipped until no other move is left. */
+  /**
+   * The ids of the topics and buckets whose move has failed. They are skipped until no other move
+   * is left.
+   */
   readonly #failed = new Set<string>();
   #measuredAt: number;
   #timer: Timer | undefined;
@@ -64,7 +70,10 @@ export class LoadBalancer {
     return this.isOff ? META_SHARD : this.leastLoadedOf(this.#targets);
   }
 
-  /** Returns the shard with the fewest units among the shards whose load is close to the lowest. */
+  /**
+   * Returns the shard with the fewest topics and buckets among the shards whose load is close to
+   * the lowest.
+   */
   leastLoadedOf(shards: readonly number[]): number {
     const loadOf = (shard: number): number => this.#loads.get(shard) ?? 0;
     const lowest = Math.min(...shards.map(loadOf));

@@ -30,7 +30,8 @@ export function shardLocator(parts: LocatorParts): ShardLocator {
   const ask = async (shard: number): Promise<void> => {
     if (links.own === META_SHARD) processes.set(shard, await service.call(shard, "process"));
   };
-  // A process of the previous release lacks this call, so clients do not connect to it directly.
+  // Ignore a failure. A process of the previous software version lacks this call, and clients then
+  // do not connect to it directly.
   links.onUp((shard) => void ask(shard).catch(() => {}));
   links.onDown((shard) => processes.delete(shard));
   return {

@@ -1,16 +1,19 @@
 /**
  * The rule by which the load balancer chooses a move; docs/operations/shards.md states it for
  * operators. A shard's *gap* is its load minus the load of the least loaded shard. If the gap is
- * large, the shard's busiest unit that fits the gap moves to the least loaded shard.
+ * large, the shard's busiest topic or bucket that fits the gap moves to the least loaded shard.
  */
 
 /** Shards whose loads differ by fewer operations per second than this count as equally loaded. */
 export const LOAD_GAP_MIN = 1_000;
-/** The smallest gap that causes a move, as a fraction of the busier shard's load. */
+/**
+ * The smallest load difference between two shards that causes a move, as a fraction of the busier
+ * shard's load.
+ */
 const GAP_SHARE_MIN = 1 / 4;
 /**
- * The allowed load of a moved unit, as fractions of the gap. A smaller unit is not worth a move,
- * and a larger unit would move back.
+ * The load that a topic or bucket must have to be moved, as fractions of the load difference
+ * between the two shards. A smaller one is not worth a move, and a larger one would move back.
  */
 const FIT = { min: 1 / 50, max: 2 / 3 } as const;
 

@@ -12,7 +12,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { decodeSlotMap, slotMapKey, planKey, storedShardCount } from "../../engine/layout/rows.ts";
 
 export interface ShardPlan extends ReplicaAssignment {
-  /** The intended owner of each slot. This map never has slots in transit. */
+  /** The intended owner of each hash slot. This map never has slots in transit. */
   readonly map: SlotMap;
   /**
    * The highest number of shards that the cluster has had. Their logs remain, so drained shards
@@ -42,8 +42,8 @@ export function processesNeeded(view: ReadView): number {
 }
 
 /**
- * Returns a plan that divides the slots evenly among `count` shards. If that many shards already
- * own slots, the plan is unchanged.
+ * Returns a plan that divides the hash slots evenly among `count` shards. If that many shards
+ * already own slots, the plan is unchanged.
  */
 export function withShardCount(plan: ShardPlan, count: number): ShardPlan {
   const isSo = plan.map.shards.length === count && plan.map.owners.length === count;
@@ -64,7 +64,7 @@ export function withReplicas(plan: ShardPlan, count: ReplicaCount): ShardPlan {
   return { ...plan, replicas: undefined, holders: undefined };
 }
 
-/** Returns a plan in which `count` more shards own slots. Drained shards are reused first. */
+/** Returns a plan in which `count` more shards own hash slots. Drained shards are reused first. */
 export function addShards(plan: ShardPlan, count: number): ShardPlan {
   const { owners } = plan.map;
   const free = shardNumbers(SHARDS_MAX).filter((shard) => !owners.includes(shard));
@@ -86,7 +86,7 @@ export function drainShard(plan: ShardPlan, shard: number): ShardPlan {
 }
 
 /**
- * Returns a plan that assigns a range of slots to `shard`, which may be the next unused shard
+ * Returns a plan that assigns a range of hash slots to `shard`, which may be the next unused shard
  * number.
  */
 export function moveSlots(

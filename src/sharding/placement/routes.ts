@@ -12,7 +12,9 @@ import type { Clock } from "../../ports/clock.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 
-/** The timeouts for commands in flight to finish, and for held commands to get the new map. */
+/**
+ * The timeouts for commands in flight to finish, and for paused commands to get the new slot map.
+ */
 const DRAIN_MS_MAX = 500;
 const HOLD_MS_MAX = 2_000;
 /**
@@ -25,7 +27,10 @@ export const outdatedMapMessage =
 
 export class SlotRoutes {
   map: ShardPlacement;
-  /** The promise that new key commands must await, while there is a hold. */
+  /**
+   * The promise that new key commands must await while they are paused for a change of the slot
+   * map.
+   */
   held: Promise<void> | undefined;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
@@ -47,7 +52,10 @@ export class SlotRoutes {
     for (const done of this.#drained.splice(0)) done();
   };
 
-  /** Waits until there is no hold, then runs `work` and counts it as in flight. */
+  /**
+   * Waits while commands are paused for a change of the slot map, then runs `work` and counts it as
+   * in flight.
+   */
   async runRouted<T>(work: () => Promise<T>): Promise<T> {
     while (this.held !== undefined) await this.held;
     this.enter();
@@ -55,8 +63,8 @@ export class SlotRoutes {
   }
 
   /**
-   * Holds new commands until the next version of the map. Resolves when the commands in flight have
-   * finished, or after a timeout.
+   * Pauses new commands until the next version of the slot map. Resolves when the commands in
+   * flight have finished, or after a timeout.
    */
   hold(): Promise<void> {
     const { version } = this.map;
@@ -65,7 +73,7 @@ export class SlotRoutes {
   }
 
   /**
-   * Holds new commands, waits (with a timeout) for the commands in flight, and then runs `change`.
+   * Pauses new commands, waits (with a timeout) for the commands in flight, and then runs `change`.
    */
   whileDrained(change: () => void): Promise<void> {
     const changed = this.#drain().then(change);
@@ -127,7 +135,7 @@ export class SlotRoutes {
   }
 }
 
-/** The refusal of a request that was routed by another version of the slot map. */
+/** Returns the error for a request that was routed with another version of the slot map. */
 export function outdatedMapError(): CronosError {
   return notRunError(outdatedMapMessage, { isMapOutdated: true });
 }

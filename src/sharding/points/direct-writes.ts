@@ -33,7 +33,7 @@ import { seriesSlot } from "../../engine/series/points/point-calls.ts";
 import type { PointCalls } from "../../engine/series/points/point-calls.ts";
 import type { ShardedPointStore } from "../../engine/series/points/sharded-point-store.ts";
 
-/** Bodies below this size cost less to parse than to send to another process. */
+/** Line protocol bodies below this size cost less to parse than to send to another process. */
 export const DIRECT_BYTES_MIN = 8 * 1024;
 const SLICE_LINES = 2_500;
 /**
@@ -176,7 +176,8 @@ export class DirectWrites {
     const { writer, shard, spread } = this.#parts;
     const lesson = writer.exportMetadata(source);
     const { generation } = writer;
-    // Series ids that are not durable could be reassigned after a crash.
+    // Wait until the series ids are durable before sending them to other processes, because a crash
+    // could otherwise reassign them.
     await shard.tipDurable().catch(() => {});
     if (generation !== writer.generation) return;
     for (const each of spread.map.shards) this.#service.notify(each, "learn", generation, lesson);
@@ -224,8 +225,8 @@ class BodyReader {
       if (from < 0) return undefined;
       parts.push(...splitBatch(this.#batch, (id) => map.ownerOf(seriesSlot(id))));
     }
-    // After a lost link, the meta shard no longer waits for this write, and may have dropped or
-    // moved the series.
+    // Store nothing if the link to the meta shard was lost meanwhile. The meta shard then no longer
+    // waits for this write, and may have dropped or moved the series.
     if (links.linkToken(META_SHARD) !== link) return undefined;
     const stores = map.shards.map((shard) => {
       const own = parts.flatMap(([owner, batch]) => (owner === shard ? [batch] : []));

@@ -53,7 +53,8 @@ export class PointMover {
   hasReached(wanted: SlotMap): boolean {
     const { points, spread } = this.#models;
     const isClean = this.#shard.tip.get(leftoverPointsKey) === undefined;
-    // With one shard the outbox must be empty too, because a plain database never delivers it.
+    // A move to a single shard is complete only when the outbox of points is empty too, because an
+    // unsharded database never delivers it.
     return spread.map.hasReached(wanted) && isClean && points.isSpread === wanted.shards.length > 1;
   }
 
@@ -73,7 +74,7 @@ export class PointMover {
     await spread.outbox.betweenRounds(() => {
       return this.#shard.execute((tx) => {
         // Points that predate shard groups are assigned to groups now, while this shard still has
-        // all windows.
+        // all time windows.
         catalog.initializeShardGroups(tx, () => storage.windows());
         spread.setMap(tx, next);
       });
@@ -94,8 +95,8 @@ export class PointMover {
   }
 
   /**
-   * Waits for writes and deletes that began before the move and so do not know the new owners. A
-   * seal waits for running DELETEs.
+   * Waits for writes and deletes that began before the move and so do not know the new owners.
+   * seal() is called because it waits for running DELETEs.
    */
   #earlierWork(): Promise<unknown> {
     const { spread, own } = this.#models;
@@ -124,12 +125,14 @@ export class PointMover {
     let next = 0;
     let from = TIME_MIN;
     const piece = async (): Promise<boolean> => {
-      // Series that are dropped must not be copied: nothing would remove their points.
+      // List the series again if the index has changed. A dropped series must not be copied,
+      // because nothing would remove its points.
       if (generation !== index.generation) {
         ids = this.#movingIds(what).filter((id) => id >= next);
         generation = index.generation;
       }
-      // The move may end during a copy for a DELETE; the source gets no new points after that.
+      // Also stop if the move has ended, which can happen while points are copied on behalf of a
+      // DELETE. The source shard gets no new points after that.
       if (ids.length === 0 || !this.#policyExists(what) || !spread.map.isMoving) return false;
       const seriesIds = ids.subarray(0, PIECE_SERIES);
       const reached = await this.#copyPiece(what, seriesIds, ids[0] === next ? from : TIME_MIN);
@@ -174,8 +177,8 @@ export class PointMover {
         service.call(source, "keepOnly", spread.map.toJSON()),
       );
     }
-    // Empty the outbox first. Without this row, a single shard opens as a plain database, which
-    // never delivers the outbox.
+    // Empty the outbox before deleting the `leftoverPointsKey` row. Without that row, a single
+    // shard opens as an unsharded database, which never delivers the outbox.
     while (spread.map.shards.length === 1 && spread.isInUse)
       await spread.outbox.betweenRounds(() => {});
     await this.#shard.execute((tx) => {

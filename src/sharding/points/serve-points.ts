@@ -95,8 +95,8 @@ async function apply(deliveries: readonly OutboxDelivery[], end: Key, parts: Poi
   const { shard, models } = parts;
   const applied = (): Key => {
     const key = keyFromBytes(shard.tip.get(deliveredKey) ?? new Uint8Array());
-    // A key at or beyond `end` means that a repair has truncated the meta shard's log, so outbox
-    // keys are being reused.
+    // Ignore a stored position at or beyond `end`. It means that a repair has truncated the meta
+    // shard's log, so outbox keys are being reused.
     return key < end ? key : "";
   };
   let before: Key = "";
@@ -136,7 +136,7 @@ async function run(operation: (tx: Transaction) => void, { shard, models }: Poin
   }
   shard.run(operation);
   const durable = shard.tipDurable();
-  // A failure is reported when it is awaited.
+  // Suppress the unhandled rejection. The caller gets the error when it awaits `durable`.
   durable.catch(() => {});
   return { durable };
 }
@@ -156,7 +156,7 @@ function exported(request: ExportRequest, { storage }: SeriesModels): ExportedBa
 }
 
 async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointServiceParts) {
-  // Seal the heads first, because seriesIn() only searches blocks.
+  // Seal the newest points into blocks first, because seriesIn() only searches blocks.
   await own.seal();
   const others = new Map<number, Uint32Array>();
   for (const window of await own.windows()) {

@@ -141,7 +141,7 @@ export class CheckedPublishes {
 
   /**
    * Marks the topic as having partition keys, and waits for the publishes that processes have sent
-   * directly, without this check.
+   * directly, without the meta shard's check for duplicate ids.
    */
   async #endKeyless(topic: Topic): Promise<void> {
     const { shard, model, places } = this.#parts;
@@ -188,7 +188,8 @@ export class CheckedPublishes {
     const oldest = new Map<number, EventOrigin>();
     const answers = shardsOfTopic(topic).map(async (shard) => {
       const asked = this.#parts.topicParts.call(shard, "origins", topic.id, ids);
-      // Nodes of older releases lack this call. Any shard that knows the id refuses the duplicate.
+      // Ignore a failure, because older software versions lack this call. Any shard that knows the
+      // id still refuses the duplicate.
       const origins = await asked.catch(() => []);
       for (const [n, { at }] of items.entries()) {
         const origin = origins[n];

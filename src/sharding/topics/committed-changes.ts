@@ -97,14 +97,17 @@ export class CommittedChanges {
     const { onStored } = model;
     if (change.tried?.error !== undefined) return change.tried;
     if (!model.catalog.byId(change.topicId ?? 0)) return this.#withoutTopic(tx, change);
-    // A quota that was set after the prepare must not refuse the change.
+    // Disable the quota check, because a quota that was set after the transaction was prepared must
+    // not refuse a committed change.
     model.onStored = undefined;
     try {
       if (change.kind === "settle") return this.#settle(tx, change);
       const decided = { ...change, isDecided: true };
       return applyTopicChange(tx, model, decided);
     } catch (error) {
-      // The trial has accepted these arguments, so this is a bug. Retrying would block the topic.
+      // Log an invalid argument and return it as the result, because retrying would block the
+      // topic. It indicates a bug, since the arguments were accepted when the transaction was
+      // prepared.
       if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
       this.#parts.warn(`A committed transaction could not ${change.kind}: ${error.message}`);
       return { error: { code: error.code, message: error.message } };

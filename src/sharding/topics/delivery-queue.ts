@@ -71,8 +71,8 @@ export class DeliveryQueue {
    */
   #isBlocked = true;
   /**
-   * Whether deliveries were returned. The shards then send nothing until the subscriber has credits
-   * again.
+   * Whether deliveries were handed back to their shards for lack of credits. The shards then send
+   * nothing until the subscriber has credits again.
    */
   #hasGivenBack = false;
   #isClosed = false;
@@ -123,9 +123,9 @@ export class DeliveryQueue {
   }
 
   /**
-   * Assigns the consumer's unsettled deliveries to their shards, before new per-shard subscriptions
-   * are opened. `homeOf` is undefined if there will be only one shard. Returns the ids in delivery
-   * order.
+   * Assigns the consumer's unacknowledged deliveries to their shards, before new per-shard
+   * subscriptions are opened. `homeOf` is undefined if there will be only one shard. Returns the
+   * ids in delivery order.
    */
   rearrange(heldIds: readonly string[], homeOf?: (id: string) => number): readonly string[] {
     const { group, credits, handlers = 1 } = this.#parts.options;
@@ -133,7 +133,7 @@ export class DeliveryQueue {
     const ordered = [...new Set([...(this.#window?.ids ?? []), ...held])].filter((id) =>
       held.has(id),
     );
-    // A private subscriber may never acknowledge, so its credits are unlimited. See
+    // A subscriber without a group may never acknowledge, so its credits are unlimited. See
     // Member.isWatching.
     const bound = group && credits ? credits : Infinity;
     this.#window = homeOf && (this.#window ?? new SharedCreditWindow({ credits: bound, handlers }));
@@ -151,8 +151,8 @@ export class DeliveryQueue {
   }
 
   close(): void {
-    // The shards need the final handler counts, because they treat deliveries in progress
-    // differently from buffered ones when a consumer leaves.
+    // Send the final counts of busy handlers to the shards, because they treat deliveries in
+    // progress differently from buffered ones when a consumer leaves.
     this.shareHandlers();
     this.#isClosed = true;
     this.#timer?.cancel();

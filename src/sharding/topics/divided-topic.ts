@@ -123,7 +123,10 @@ export class DividedTopic {
     });
   }
 
-  /** A divided topic has no limits, so one shard can check the query and return nothing. */
+  /**
+   * Asks only one shard, which validates the query and returns nothing. A divided topic has no
+   * group limits, so no key is blocked.
+   */
   listBlockedKeys(...args: TopicCallArguments<"listBlockedKeys">) {
     return this.#parts.on(shardOfPartition(this.#topic), "listBlockedKeys", args);
   }
@@ -213,7 +216,8 @@ export class DividedTopic {
     const sums = (await awaitAllWrites(asked)).reduce((sum, each) =>
       sumFields(sum, [each], changes),
     );
-    // The earlier release cannot name its unknown ids: assume that only one shard has an id.
+    // An older software version cannot list its unknown ids. In that case, estimate their number by
+    // assuming that each id is on at most one shard.
     return { ...sums, unknown: unknown ?? Math.max(0, sums.unknown - repeats) };
   }
 

@@ -1,5 +1,5 @@
 /**
- * Defines the lock names under which prepared transactions hold events (transactions/held-rows.ts).
+ * Defines the lock names under which prepared transactions lock events (transactions/held-rows.ts).
  * Transactions wait for each other only if they use the same event id. Other calls wait for every
  * transaction that is prepared on their topic, because their clients may already have seen its
  * effects on another shard.
@@ -34,7 +34,10 @@ export class HeldTopics {
     this.#held = held;
   }
 
-  /** Whether calls can run immediately, because nothing is held and no earlier call is waiting. */
+  /**
+   * Whether calls can run immediately, because no transaction has locked anything and no earlier
+   * call is waiting.
+   */
   get isIdle(): boolean {
     return this.#waiting === 0 && this.#held.isIdle;
   }
@@ -57,8 +60,8 @@ export class HeldTopics {
   }
 
   /**
-   * Calls `begin` when no transaction holds the topics. Calls on the same topic begin in their
-   * order of arrival.
+   * Calls `begin` when no transaction has locks on the topics. Calls on the same topic begin in
+   * their order of arrival.
    */
   async whenFree<T>(topicIds: readonly number[], begin: () => T): Promise<T> {
     const { granted, release } = this.#held.claim(footprintOf(topicIds));

@@ -55,8 +55,8 @@ export type TopicStreamMessage =
 interface SubscriptionAddress extends StreamAddress, Pick<EncodedSubscriber, "origin"> {
   readonly isShared: boolean;
   /**
-   * Whether the subscriber's process routes to each shard itself. The previous release omits this,
-   * and relies on the meta shard to route.
+   * Whether the subscriber's process routes to each shard itself. The previous software version
+   * omits this, and relies on the meta shard to route.
    */
   readonly isDirect?: boolean;
 }

@@ -29,11 +29,15 @@ interface MovingPart {
 
 export function topicRows({ topicId, part }: MovingTopic): MovingRows {
   const ofPart = [...perPartitionPrefixes.keys(), ...(part?.isLast === true ? [notePrefix] : [])];
-  // Each shard has its own index of ids.
+  // Leave out the rows that describe the deduplication index, because each shard has its own index
+  // of event ids.
   const kinds = (part ? ofPart : perTopicPrefixes).filter((kind) => kind !== dedupCoveragePrefix);
   const prefixes = new Set(kinds.map((kind) => kind + keyU32(topicId)));
   const partitions = part && new Set(part.partitions);
-  /** Narrows a prefix to the moving partitions, if their number follows it. */
+  /**
+   * Returns one key range per moving partition, if the partition number directly follows `prefix`
+   * in the row keys.
+   */
   const narrowed = (prefix: Key): KeyRange[] | undefined => {
     if (prefix.length !== numberAt(prefix)) return undefined;
     return part?.partitions.map((number) => rangeOf(prefix + keyU16(number)));

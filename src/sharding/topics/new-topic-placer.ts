@@ -77,7 +77,7 @@ export class NewTopicPlacer {
 
   /**
    * Whether new topics are placed by load. They are not during an upgrade, because the previous
-   * release cannot create topics on other shards.
+   * software version cannot create topics on other shards.
    */
   get isOn(): boolean {
     return this.#parts.loadBalancer.mode() !== "off" && !this.#parts.places.isUpgrading;
@@ -97,7 +97,10 @@ export class NewTopicPlacer {
     });
   }
 
-  /** Creates the topics that do not exist yet, and then waits like settled(). */
+  /**
+   * Creates the topics that do not exist yet, and then waits until they are on their shards (see
+   * settled()).
+   */
   async create(refs: readonly TopicRef[], settings: Partial<TopicSettings> = {}): Promise<void> {
     const { shard, model, host } = this.#parts;
     await shard.backpressure();

@@ -25,8 +25,8 @@ const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;
 /** How long a read waits for outbox messages in flight. */
 const CATCH_UP_MS_MAX = 2_000;
 /**
- * The lock that keeps a round from resending the messages of a round that is still prepared. It
- * cannot collide with an event, because no topic has id 0.
+ * The lock that keeps a delivery transaction from resending the messages of an earlier one that is
+ * still prepared. It cannot collide with an event, because no topic has id 0.
  */
 const outboxName = eventLockName(0, "outbox");
 
@@ -46,8 +46,8 @@ export class OutboxSender {
   #round: Promise<void> | undefined;
   #isAwake = false;
   /**
-   * The maximum number of messages in the next round. It adapts, because a small message can cause
-   * a large write.
+   * The maximum number of messages in the next delivery transaction. It adapts, because a small
+   * message can cause a large write.
    */
   #limit: number = ROUND.messages;
 
@@ -119,8 +119,8 @@ export class OutboxSender {
     found.topics = { names, ready: async () => links.whenUp(META_SHARD) };
     try {
       for (;;) {
-        // The round uses no keys, so it avoids DiscoveredLocks.addTo(), which locks all keys after
-        // a few restarts.
+        // Build the lock plan directly, because this transaction uses no keys.
+        // DiscoveredLocks.addTo() would lock all keys after a few restarts.
         const plan = new LockPlan(coordinator);
         plan.addShard(links.own);
         plan.addTopics(found.topics);

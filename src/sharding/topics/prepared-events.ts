@@ -55,9 +55,12 @@ export interface EventChangeReply {
 }
 
 export interface EventChangeCalls {
-  /** Adds all changes to the branch. If that fails, the branch cannot commit. */
+  /**
+   * Adds all changes to this shard's part of the transaction. If that fails, the transaction cannot
+   * commit.
+   */
   atCommit(request: EventChangeRequest): EventChangeReply;
-  /** Returns the result that the last change will have, and holds its topic. */
+  /** Returns the result that the last change will have, and locks its topic. */
   foresee(request: EventChangeRequest): EventChangeReply;
   isKnown(topic: TopicRef, id: string): boolean;
   /** Sends the results to the coordinator once the changes are durable. */
@@ -99,7 +102,8 @@ export class PreparedEvents {
     const { branch, transaction, id } = this.#branchOf(from, request);
     const replyTo = request.wantsResults === true ? from : undefined;
     try {
-      // Nothing is ever prepared on the meta shard.
+      // Lock the events, except on the meta shard, which always commits directly instead of
+      // preparing.
       const isMeta = this.#parts.links.own === META_SHARD;
       if (!isMeta) for (const change of request.changes) this.#hold(branch, change);
       transaction.atCommit((tx) => this.#commit(tx, { id, replyTo, changes: request.changes }));

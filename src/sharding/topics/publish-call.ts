@@ -77,7 +77,7 @@ function topicIn(event: FieldReader): readonly [start: number, end: number] {
       }
     }
   } catch {
-    // The shard that receives the malformed event reports the error.
+    // Ignore a malformed event here. The shard that receives it reports the error.
   }
   return [start, end];
 }

@@ -74,7 +74,7 @@ export class PublishRouter {
     return (await sent).receipt;
   }
 
-  /** Only a valid event creates its topic. */
+  /** Creates the missing topics of the request's valid events. */
   async #create(request: PublishCall, namespaceId: number): Promise<void> {
     const { clock, create } = this.#parts;
     const { bytes, count, error, topicStart, topicEnd } = eventsOfPublish(request, clock.now());
@@ -101,8 +101,8 @@ export class PublishRouter {
         return typeof target === "number" ? send(target, own) : this.#check(target, own);
       });
       (receipt = mergePublishParts(shares, sent)).catch(() => {});
-      // Leave out the checked parts: a check may need a move, which waits for running calls and
-      // would deadlock.
+      // Do not wait for the events that the meta shard checks for duplicates. That check may need a
+      // topic move, which waits for running calls and would deadlock.
       return Promise.allSettled(sent.filter((_, at) => typeof shares[at]?.target === "number"));
     });
     return receipt as Promise<AnyPublishReceipt>;

@@ -121,7 +121,7 @@ export class ReplicaTopics {
 type Topics = ReturnType<TopicCallScope["topics"]>;
 
 /**
- * Verifies the topics' locations before and after each read. Stale reads are not held during a
+ * Verifies the topics' locations before and after each read. Stale reads are not paused during a
  * move, and a topic that has left a replica would look empty.
  */
 class CheckedRoutes extends TopicRoutes {
@@ -135,7 +135,8 @@ class CheckedRoutes extends TopicRoutes {
   override run<T>(place: TopicCallScope, work: () => Promise<T>): Promise<T> {
     return super.run(place, async () => {
       const check = this.#checkOf(place.topics());
-      // Start both in the same tick, so that the locations cannot change in between.
+      // Start the location check and the read in the same tick, so that the locations cannot change
+      // in between.
       const before = check();
       const done = work();
       await Promise.allSettled([before, done]);

@@ -2,8 +2,8 @@
  * Collects the event changes of one transaction, in its coordinator's process. They are routed only
  * at commit, and topic moves wait for commits, so a move causes no conflict.
  *
- * A transaction that holds key locks must not wait for a move or for held events, because these may
- * in turn be waiting for its keys. It restarts instead, and waits before it takes its locks
+ * A transaction that holds key locks must not wait for a move or for locked events, because these
+ * may in turn be waiting for its keys. It restarts instead, and waits before it takes its locks
  * (discovered-locks.ts).
  */
 import { must } from "../../base/assert.ts";
@@ -272,7 +272,8 @@ export class RoutedChanges implements DeferredChanges {
 
   #partsOf(change: TopicChange) {
     const topic = this.#topicOf(change);
-    // The earlier release could not finish prepared changes.
+    // During a rolling upgrade, require the topic to move to the meta shard first. The older
+    // software version cannot apply prepared event changes.
     if (this.#isUpgrading && topic !== undefined && isRemoteTopic(topic)) return undefined;
     if (change.avoidsMeta === true && shardsOfTopic(topic).includes(META_SHARD)) return undefined;
     return changeByShard(change, topic, this.#parts.clock.now());

@@ -71,7 +71,8 @@ export class RoutedEvents extends DirectEvents {
 
   async limitGroup(...args: TopicCallArguments<"limitGroup">) {
     const topic = this.#find(args[1]);
-    // Group limits apply across all partitions, so they need the topic on one shard.
+    // Consolidate a divided topic on one shard before setting group limits, because they apply
+    // across all partitions.
     const isLimited = Object.keys(args[2] ?? {}).length > 0;
     if (topic?.homes !== undefined && isLimited) await this.#parts.placer.gather(topic);
     return this.at(args[1], "limitGroup", args);
@@ -92,7 +93,8 @@ export class RoutedEvents extends DirectEvents {
 
   async setFailurePolicy(...[name, policy]: TopicCallArguments<"setFailurePolicy">) {
     const target = policy.deadLetterTopic;
-    // The earlier release has no outbox.
+    // During a rolling upgrade, bring the topic and its dead letter topic to the same shard. The
+    // older software version has no outbox for sending dead letters between shards.
     for (const each of target && this.#parts.places.isUpgrading ? [name, target] : []) {
       const topic = this.#find(each);
       if (topic !== undefined) await this.#parts.placer.gather(topic);
@@ -125,8 +127,8 @@ export class RoutedEvents extends DirectEvents {
   }
 
   /**
-   * Waits for an event's result. Only the reads count as routed calls, which a move waits for; a
-   * move ends the wait instead.
+   * Waits for an event's result. A topic move waits only for the individual reads, and interrupts
+   * the waiting between them.
    */
   result(...[name, id, options = {}]: TopicCallArguments<"result">) {
     const read = () => this.at(name, "result", [name, id]);

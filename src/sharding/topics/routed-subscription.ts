@@ -121,7 +121,7 @@ export class RoutedSubscription implements EncodedSubscription {
 
   /**
    * Whether this process subscribes directly on the topic's shards. A meta shard of the previous
-   * release must route the subscription itself.
+   * software version must route the subscription itself.
    */
   get #isDirect(): boolean {
     return !this.#parts.places.runsEarlierRelease(META_SHARD);
@@ -243,7 +243,8 @@ export class RoutedSubscription implements EncodedSubscription {
       const moved = this.#moved;
       this.#moved = undefined;
       if (moved === undefined) return undefined;
-      // A process may have stopped meanwhile, and the move must not wait for its restart.
+      // If one of the topic's shards is down, handle that as a lost link instead of subscribing,
+      // because the move must not wait for its restart.
       const down = shardsOfTopic(this.#topic(), options.partition).find(
         (shard) => !links.linkToken(shard),
       );
@@ -254,13 +255,14 @@ export class RoutedSubscription implements EncodedSubscription {
 
   #lost(shard: number): void {
     const { heldIds, resumeId } = this.#request.options;
-    // A consumer that passes these options reconnects by itself, and knows best which events its
-    // handlers have received.
+    // End the subscription if the consumer passed `heldIds` or `resumeId`. Such a consumer
+    // reconnects by itself, and knows best which events its handlers have received.
     const comesBack = heldIds !== undefined || resumeId !== undefined;
     if (comesBack || this.#isOver || this.#parts.links.isClosed) {
       return this.#end(`The process of shard ${shard} has ended`, { isPassing: true });
     }
-    // A restart of the meta shard loses a topic that has only consumers, so its id may change.
+    // Forget the topic's id, which may change: a restart of the meta shard loses a topic that has
+    // only consumers.
     if (shard === META_SHARD) this.#topicId = undefined;
     this.#unsubscribeAll();
     this.#queue.clear();

@@ -1,4 +1,4 @@
-/** Takes events of a topic on any shards. */
+/** Implements take(), which polls a topic for events, on whichever shards have the topic. */
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";
 import { TAKE_BYTES } from "../../engine/events/event-take.ts";
@@ -88,7 +88,7 @@ class RoutedTake implements EncodedPoll {
 
   /**
    * Waits on all of the topic's shards for the first event. If several deliver at once, the excess
-   * events are returned.
+   * events are handed back to their shards.
    */
   async #first(topic: TopicLocation): Promise<Taken> {
     const { calls, namespaceId } = this.#parts;
@@ -118,7 +118,8 @@ class RoutedTake implements EncodedPoll {
     try {
       return await streams.service.call(shard, "take", { id: this.#id, namespaceId }, options);
     } catch (error) {
-      // A move does not wait for a take, and may overtake it on another link.
+      // Route the request again if it was refused because the topic is moving or has moved. A move
+      // does not wait for take() calls, and may reach the shard first.
       const isHeld = routes.held(places.find(namespaceId, options.topic)?.id ?? 0) !== undefined;
       const isRefused = outcomeOfFailedCall(error) === "moved";
       if (isRefused && (isHeld || places.version !== version)) return undefined;

@@ -1,4 +1,4 @@
-/** Watches a topic on any shards, also after a move. */
+/** Watches a topic's events on whichever shards have it, and follows the topic when it moves. */
 import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { StreamParts } from "./routed-subscription.ts";

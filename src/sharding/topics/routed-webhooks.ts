@@ -1,4 +1,7 @@
-/** A webhook is stored with its topic, and the process of that shard sends its requests. */
+/**
+ * Routes webhook calls to the right shard. A webhook is stored on the shard of its topic, whose
+ * process sends the webhook's requests.
+ */
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { WebhookRef, WebhookStore } from "../../engine/webhooks/webhooks.ts";

@@ -104,7 +104,7 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
   async timeline(ids: TopicIds, { from, to, bins, scale }: TimeAxis) {
     const axis = { from, to, bins, scale };
     const now = this.#parts.clock.now();
-    // A shard may run out of time before it has read all its topics.
+    // The ids of the topics that a shard did not read before its time ran out.
     const unread = new Set<number>();
     const read = await this.#each(ids, async (shard, own) => {
       const lines = await this.#read(shard, "timeline", own, axis, now);
@@ -147,7 +147,8 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
     const lives = read.filter((each) => each !== undefined);
     if (lives.length <= 1) return lives[0];
     const [whereabouts] = lives.flatMap((each) => each.whereabouts ?? []).sort(byRelevance);
-    // The history stays behind when a partition moves.
+    // Merge the event's history from all shards, because it stays on the old shard when a partition
+    // moves.
     const notes = lives.flatMap(({ history }) => history);
     const history = mergeByKey(
       notes,
@@ -245,7 +246,10 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
     return { items, ...(end && { next: end.token }), scanned, complete };
   }
 
-  /** The topics whose shards can be asked for schedules. */
+  /**
+   * Returns the topics that can have schedules: those that are not divided, and whose shard runs
+   * the current software version.
+   */
   #scheduled(ids: TopicIds): TopicIds {
     const whole = this.#find(ids).filter(({ homes }) => homes === undefined);
     return topicIdsOf(

@@ -16,7 +16,7 @@ interface Held {
 export class SharedCreditWindow {
   readonly #credits: number;
   readonly #handlers: number;
-  /** The unsettled deliveries by id, in the order in which the consumer gets them. */
+  /** The unacknowledged deliveries by id, in the order in which the consumer gets them. */
   readonly #held = new Map<string, Held>();
   #passedEvents = 0;
 

@@ -46,8 +46,8 @@ export class TopicCalls {
 
   constructor(parts: TopicParts) {
     const { links, events } = (this.#parts = parts);
-    // The caller may not know yet that the namespace was removed, and a publish would create a
-    // topic in it.
+    // Check that the namespace still exists. The caller may not know yet that it was removed, and a
+    // publish would create a topic in it.
     const stillThere = (id: number): number => {
       if (
         id === GLOBAL_TOPIC_NAMESPACE_ID ||
@@ -90,7 +90,7 @@ export class TopicCalls {
   runLocally(events: EventsService, name: TopicCallName, args: readonly unknown[]): unknown {
     const { heldTopics, model } = this.#parts;
     const call = (): unknown => Reflect.apply(events[name], events, args);
-    // A publish that has begun can still be blocked by a transaction: see
+    // Rerun a publish that finds the topic's offsets locked by a transaction. See
     // HeldTopics.requireOffsets().
     const publish = (): Promise<unknown> => {
       return Promise.resolve(call()).catch((error: unknown) => {

@@ -1,9 +1,9 @@
 /**
  * Implements the source and target sides of a topic move, which topic-mover.ts controls.
  *
- * A copy is unused until the meta shard commits the move: it is either a closed topic, or rows of
- * partitions that an open topic does not own. keep() ends every move, successful or not. It opens
- * the topics that the shard should have, and removes the rest.
+ * The target's copy of a topic is unused until the meta shard commits the move: it is either a
+ * closed topic, or rows of partitions that an open topic does not own. keep() ends every move,
+ * successful or not. It opens the topics that the shard should have, and removes the rest.
  */
 import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../../base/errors.ts";
@@ -78,7 +78,7 @@ export interface TopicCopyCalls {
   suspendWebhooks(topicId: number): void;
   /**
    * Stops new deliveries, on the source or a target. Returns false if deliveries that cannot
-   * survive the move are still unsettled.
+   * survive the move are still unacknowledged.
    */
   quiet(topicId: number): boolean;
   /**
@@ -134,7 +134,7 @@ export class TopicCopier {
       store: (tx, row) => this.#storeRow(tx, row),
       rebuild: (piece, row) => this.#indexIds(piece, row),
     });
-    // A rollback may have undone the closing of the topic.
+    // Interrupt the move after a rollback, which may have undone the closing of the topic.
     shard.attach({ rebuild: () => this.#interrupt() });
     links.onDown((other) => other === META_SHARD && this.#interrupt());
     this.service = links.offer<TopicCopyCalls>("topic copies", {
@@ -160,8 +160,8 @@ export class TopicCopier {
       },
       giveTimes: (_from, times) => times.forEach((ms, id) => model.responses.giveTime(id, ms)),
       keep: (...[, whose, topics, moving]) => {
-        // A directory of another shard or database is about to be refused, and must not be
-        // modified.
+        // Ignore the call if this directory belongs to another shard or database. It is about to be
+        // refused, and must not be modified.
         const isMeant = isDeepStrictEqual(readShardIdentity(shard.tip), whose);
         return isMeant ? this.#keep(topics, moving) : undefined;
       },
@@ -343,15 +343,16 @@ export class TopicCopier {
       else this.settle(topic, kept);
     }
     for (const { ifMissing } of topics) if (ifMissing !== undefined) this.#create(ifMissing);
-    // If the link is new, this shard takes no part in the move that is in progress.
+    // End this shard's role in a move, unless it is the move that the meta shard is still running.
+    // After a reconnect, this shard takes no part in that one either.
     if (moving === undefined || moving !== this.#moving) this.end();
     return shard.tipDurable();
   }
 }
 
 /**
- * Returns the reason why a topic cannot be divided, if any. Each of these features would need round
- * trips between its shards.
+ * Returns the reason why a topic cannot be divided, if any. Each feature that prevents it would
+ * need round trips between its shards.
  */
 export function whyIndivisible({ model, shard }: TopicParts, topic: Topic): string | undefined {
   const has = (prefix: Key): boolean => {

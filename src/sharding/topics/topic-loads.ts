@@ -73,8 +73,8 @@ export class TopicLoads {
         const report = {
           published: Array.from(published, ([topicId, events]) => {
             const topic = model.catalog.byId(topicId);
-            // With partition keys, checking the ids would cost the meta shard as much as dividing
-            // the topic saves.
+            // Do not divide a topic with partition keys: checking for duplicate ids would cost the
+            // meta shard as much as dividing saves.
             const isDivisible =
               topic?.isKeyless === true && whyIndivisible(parts, topic) === undefined;
             return { topicId, events, isDivisible };

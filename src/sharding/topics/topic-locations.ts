@@ -1,6 +1,6 @@
 /**
  * Copies the names and locations of all topics to every process, so that each can send its clients'
- * events directly to the right shard. The meta shard announces changes, and holds the processes'
+ * events directly to the right shard. The meta shard announces changes, and pauses the processes'
  * calls during a move.
  *
  * A process that has missed an update is refused by the shard that it calls: see topicMovedError().
@@ -23,8 +23,8 @@ type Hold = readonly [topicId: number, what: HeldCalls] | undefined;
 
 interface Calls {
   /**
-   * Replaces all locations. `key` is the key for delivery ids; the previous release omits it, and
-   * gets no upgraded() in return.
+   * Replaces all topic locations. `key` is the key for delivery ids. The previous software version
+   * omits it, so the receiver replies with upgraded() only if it is present.
    */
   all(places: readonly TopicLocation[], key?: Uint8Array): void;
   upgraded(): void;
@@ -32,7 +32,7 @@ interface Calls {
   remove(topicId: number): void;
   hold(hold: Hold): void;
   drained(topicId: number): void;
-  /** Makes subscriptions rejoin the held topic, which these shards have closed and reopened. */
+  /** Makes subscriptions rejoin the moving topic, which these shards have closed and reopened. */
   rejoin(shards: readonly number[]): void;
   ping(): void;
   /** Resolves when the caller knows the topic, if it exists. */
@@ -85,7 +85,8 @@ export class TopicLocations {
       links.onUp((other) => this.#sendAll(other));
       shard.attach({ rebuild: () => links.others.forEach((other) => this.#sendAll(other)) });
       model.onTopicCreated.add(({ id }) => {
-        // A topic that is created on another shard is announced when it is there.
+        // Announce a new topic now only if it is on the meta shard. Any other topic is announced
+        // once its shard has created it.
         if (this.byId(id)?.away === undefined) this.changed(id);
       });
       return;
@@ -116,8 +117,8 @@ export class TopicLocations {
   }
 
   /**
-   * Returns whether a shard still runs the previous release. Either this shard or `shard` must be
-   * the meta shard.
+   * Returns whether a shard still runs the previous software version. Either this shard or `shard`
+   * must be the meta shard.
    */
   runsEarlierRelease(shard: number): boolean {
     const { links, isCopy } = this.#parts;
@@ -126,7 +127,8 @@ export class TopicLocations {
   }
 
   /**
-   * Whether some node runs the previous release. Such a node could become the leader of any shard.
+   * Whether some node runs the previous software version. Such a node could become the leader of
+   * any shard.
    */
   get isUpgrading(): boolean {
     return this.#parts.links.olderNode !== undefined || this.runsEarlierRelease(META_SHARD);
@@ -159,8 +161,8 @@ export class TopicLocations {
   }
 
   /**
-   * Makes all processes hold calls on a topic, or releases the hold if `hold` is undefined. Runs on
-   * the meta shard.
+   * Makes all processes pause their calls on a topic, or resume them if `hold` is undefined. Runs
+   * on the meta shard.
    */
   hold(hold: Hold): void {
     if (String(hold) === String(this.#hold)) return;
@@ -178,7 +180,7 @@ export class TopicLocations {
   }
 
   /**
-   * Resolves when the subscriptions of all processes have rejoined the held topic at its new
+   * Resolves when the subscriptions of all processes have rejoined the moving topic at its new
    * location.
    */
   async rejoined(shards: readonly number[]): Promise<void> {

@@ -2,7 +2,7 @@
  * Moves a topic, or some of its partitions, to another shard while it is in use. It runs on the
  * meta shard, one move at a time, with the steps in run-move.ts.
  *
- * The hold step stops the topic's deliveries, holds its calls, closes it, and copies its last
+ * The hold() step stops the topic's deliveries, pauses its calls, closes it, and copies its last
  * changes. A target that already has other partitions closes the topic too.
  *
  * A move commits by updating the topic's row on the meta shard. Until then the source owns the
@@ -194,8 +194,8 @@ export class TopicMover {
   }
 
   /**
-   * Releases the hold. Consumers resubscribe first, so that held acknowledgements find their
-   * deliveries.
+   * Resumes the topic's paused calls. Consumers resubscribe first, so that waiting acknowledgements
+   * find their deliveries.
    */
   async #resume({ from, to }: SourceMove): Promise<void> {
     const { clock, places, copies } = this.#parts;
@@ -254,7 +254,8 @@ export class TopicMover {
     const { model, shard, routes, places, copies } = this.#parts;
     const topic = model.catalog.byId(topicId);
     if (topic === undefined) return;
-    // For a divided topic, only the meta shard knows whether any event had a partition key.
+    // For a divided topic, keep the meta shard's flag, because only it knows whether any event had
+    // a partition key.
     const keyless = topic.homes === undefined ? given.keyless : topic.isKeyless;
     const homes = new Set(all).size > 1 ? all : undefined;
     const row = { ...given, keyless, homes, held: undefined, away: all[0] };

@@ -29,7 +29,9 @@ export interface TopicParts extends EventParts {
   readonly links: Links;
   /** Whether `links` connects the replicas of one node, for stale reads. */
   readonly isCopy?: boolean;
-  /** The topics that prepared transactions hold. Replicas that serve stale reads have none. */
+  /**
+   * The topics that prepared transactions have locked. Replicas that serve stale reads have none.
+   */
   readonly heldTopics?: HeldTopics;
   readonly warn: (message: string) => void;
 }

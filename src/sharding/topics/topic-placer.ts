@@ -35,7 +35,7 @@ export interface TopicPlacerParts extends TopicParts {
   readonly host: NewTopicPlacerParts["host"];
   readonly outboxes: { flushAll(): Promise<void> };
   readonly loadBalancer: LoadBalancer;
-  /** Returns the shards that own slots both now and in the plan. */
+  /** Returns the shards that own hash slots both now and in the shard plan. */
   readonly owners: () => readonly number[];
 }
 
@@ -75,8 +75,8 @@ export class TopicPlacer {
     model.consumers.claim = (topic, group = "") => {
       return this.#hasWebhook(topic, group) ? undefined : this.#bind(topic);
     };
-    // The previous release sends all event changes of its transactions to the meta shard, so their
-    // topics must move here.
+    // The previous software version sends all event changes of its transactions to the meta shard,
+    // so their topics must move here.
     model.catalog.onRemote = ({ id }) => {
       if (parts.places.isUpgrading) this.#bring(id, META_SHARD).catch(() => {});
     };
@@ -103,7 +103,8 @@ export class TopicPlacer {
     const held = routes.held(id);
     this.#consolidated.add(id);
     if (held !== undefined) return held.then(() => this.gather({ id }));
-    // An earlier release has schedules, webhooks and transactions only on the meta shard.
+    // During a rolling upgrade, move the topic to the meta shard. Older software versions support
+    // schedules, webhooks and transactions only there.
     if (topic?.isWhole === false && links.olderNode !== undefined)
       return this.#bring(id, META_SHARD);
     if (topic?.homes === undefined) return undefined;
@@ -151,7 +152,7 @@ export class TopicPlacer {
    */
   async evacuateTo(shards: readonly number[]): Promise<void> {
     const { routes, mover, loadBalancer } = this.#parts;
-    // A move in progress may have a drained shard as its target.
+    // Wait for the moves in progress, because one may have a drained shard as its target.
     await mover.idle();
     for (const { id: topicId, homes, away = META_SHARD } of Array.from(
       routes.remoteTopics.values(),
@@ -164,7 +165,7 @@ export class TopicPlacer {
         await mover.move({ topicId, to, partitions, isNeeded: true, check });
       }
     }
-    // Another move may have run in between and put a topic on a drained shard.
+    // Check again, because another move may have run in between and put a topic on a drained shard.
     const isLeft = routes.others.some((shard) => !shards.includes(shard));
     if (isLeft) throw new CronosError("UNAVAILABLE", "Topics are still moving");
     await this.#parts.outboxes.flushAll();

@@ -1,6 +1,6 @@
 /**
  * Synchronizes one process's topic calls with moves and restarts. All processes know the topics'
- * locations (topic-locations.ts), so a move only has to hold new calls and wait for the running
+ * locations (topic-locations.ts), so a move only has to pause new calls and wait for the running
  * calls.
  */
 import { META_SHARD } from "../../cluster/slot-map.ts";
@@ -99,8 +99,8 @@ export class TopicRoutes {
   }
 
   /**
-   * Queues `work` to run before the topic's held calls resume. It runs immediately if the topic is
-   * not held.
+   * Queues `work` to run before the calls that a move of the topic has paused. It runs immediately
+   * if they are not paused.
    */
   ahead(topicId: number, work: () => Promise<void>): Promise<void> {
     const hold = this.#hold;
@@ -109,7 +109,7 @@ export class TopicRoutes {
   }
 
   /**
-   * Runs the work that ahead() has queued, when the topic is open again but calls are still held.
+   * Runs the work that ahead() has queued, when the topic is open again but calls are still paused.
    */
   async runAhead(): Promise<void> {
     await Promise.all(this.#hold?.first.splice(0).map((work) => work()) ?? []);
@@ -121,7 +121,10 @@ export class TopicRoutes {
     this.#hold = undefined;
   }
 
-  /** Returns a promise for the end of the topic's hold, or undefined if it is not held. */
+  /**
+   * Returns a promise that resolves when a move lets the topic's calls resume, or undefined if they
+   * are not paused.
+   */
   held(topicId: number): Promise<void> | undefined {
     return this.#hold?.topicId === topicId ? this.#hold.over : undefined;
   }

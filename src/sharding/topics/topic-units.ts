@@ -1,4 +1,7 @@
-/** A topic as the balancer sees it: one unit on each shard that has partitions of it. */
+/**
+ * Describes a topic to the load balancer, as one LoadUnit for each shard that has some of its
+ * partitions.
+ */
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { LoadUnit } from "../placement/next-move.ts";
 import { partitionShardsOf, partitionsOn, shardsOfTopic } from "./topic-location.ts";

@@ -1,4 +1,7 @@
-/** The requests and replies with which a coordinator begins and ends a branch (branch.ts). */
+/**
+ * The requests and replies with which a coordinator begins and ends a branch, which is one shard's
+ * part of a transaction (branch.ts).
+ */
 import type { Key } from "../../base/key.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
@@ -12,13 +15,13 @@ export interface BeginRequest {
   readonly lock?: LockRequest | undefined;
   readonly isExclusive?: boolean;
   /**
-   * Whether to claim all documents and events along with `lock`, because the transaction may use
+   * Whether to lock all documents and events along with `lock`, because the transaction may use
    * them on this shard.
    */
   readonly claimsAll?: boolean;
   /**
-   * The names to claim along with `lock`. An earlier attempt passed them to Branch.hold() and found
-   * them taken.
+   * The lock names of events and documents to wait for along with `lock`. An earlier attempt passed
+   * them to Branch.hold() and found them taken.
    */
   readonly names?: StoredKeyRangeSet | undefined;
   /**
@@ -36,11 +39,11 @@ export interface CommitRequest {
   readonly among?: "writers" | "readers" | undefined;
   /** Whether the transaction is read-only and has a consistent snapshot of all shards. */
   readonly isAligned?: boolean;
-  /** The stamp with the highest claim among the prepared shards. */
+  /** The commit stamp with the highest priority among the prepared shards. */
   readonly stamp?: ClaimedStamp | undefined;
 }
 
-/** A transaction's stamp on one shard, with its priority. See `stampClaims`. */
+/** A transaction's commit stamp on one shard, with its priority. See `stampClaims`. */
 export interface ClaimedStamp {
   readonly bytes: Uint8Array;
   readonly claim: number;

@@ -51,7 +51,7 @@ interface OpenTransaction extends Omit<BeginRequest, "lock">, AdmissionState {
   claim: RowClaim | undefined;
   timer: Timer | undefined;
   inDoubtReads: InDoubtReads | undefined;
-  /** The transaction's stamp, if it was requested before the commit. */
+  /** The transaction's commit stamp, if it was requested before the commit. */
   stamp: Uint8Array | undefined;
   isEnding: boolean;
 }
@@ -127,7 +127,8 @@ export class Branch {
       stamp: undefined,
       isEnding: false,
     };
-    // Otherwise CommitDecisions could abort one branch, and the other could still commit.
+    // With two branches of one transaction on this shard, CommitDecisions could abort one while the
+    // other still commits.
     assert(!this.#host.open.has(open.id), "A transaction must have one branch on a shard");
     this.#open = open;
     this.admission.setTransaction(open);
@@ -138,7 +139,8 @@ export class Branch {
     open.lock = wanted && locks.take(wanted);
     await open.lock?.granted;
     this.#stillOpen(open);
-    // Claim now, because waiting here later, with locks on lower shards, could deadlock.
+    // Lock the documents and events now. Waiting for them later, with locks on lower-numbered
+    // shards, could deadlock.
     if (open.claimsAll === true || open.isExclusive === true)
       await this.#claim(open, exclusiveFootprint);
     else if (open.names !== undefined) await this.#claim(open, open.rows);
@@ -205,9 +207,9 @@ export class Branch {
   }
 
   /**
-   * Claims the names passed to hold() without waiting, because a transaction that has key locks
+   * Locks the names passed to hold() without waiting, because a transaction that has key locks
    * could deadlock. Returns the names if they are not free; the transaction must then restart and
-   * claim them in begin().
+   * lock them in begin().
    */
   tryClaim(): StoredKeyRangeSet | undefined {
     const open = must(this.#open);

@@ -1,6 +1,6 @@
 /**
- * Keeps this shard's branches for the clients of all processes, and serves the calls that
- * coordinators make to them.
+ * Keeps this shard's transaction branches (branch.ts) for the clients of all processes, and serves
+ * the calls that coordinators make to them.
  */
 import type { LinkService } from "../../cluster/links.ts";
 import type { Key } from "../../base/key.ts";
@@ -63,7 +63,10 @@ export interface BranchCalls {
   close(client: number): void;
   /** Asks the coordinator to add a shard whose documents the transaction needs. */
   enlist(address: BranchAddress, shard: number, isWrite: boolean): void;
-  /** Notifies the coordinator that a shard has aborted the transaction because slots have moved. */
+  /**
+   * Notifies the coordinator that a shard has aborted the transaction because hash slots have
+   * moved.
+   */
   moved(id: string): void;
   /**
    * Commits or aborts a prepared transaction. If `isCommitted` is undefined, the shard asks the
@@ -147,9 +150,13 @@ export class Branches {
     return branch;
   }
 
-  /** Returns undefined if the call's transaction has no coordinator. Throws if it has ended. */
+  /**
+   * Returns the address of the call's transaction, or undefined if it has no coordinator. Throws if
+   * it has ended.
+   */
   addressOf(context: CallContext): BranchAddress | undefined {
-    // Otherwise the result would name the client's next transaction.
+    // Fail if the call's transaction has ended, because the lookup below would find the client's
+    // next transaction.
     context.throwIfEnded();
     const [process = -1, client = -1] = this.clientOf(context.sessionKey) ?? [];
     const id = this.find(process, client)?.transactionId;

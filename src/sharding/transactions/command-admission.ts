@@ -55,7 +55,8 @@ export interface AdmissionHost extends LocalShard {
 export interface AdmissionState extends Pick<BeginRequest, "id" | "version"> {
   lock: KeyLock | undefined;
   /**
-   * Whether slots were moving when the snapshot was taken, so that keys may arrive which it lacks.
+   * Whether hash slots were moving when the snapshot was taken, so that keys may arrive which it
+   * lacks.
    */
   mayMiss: boolean;
   /** The source shards whose ordered maps had not arrived when the snapshot was taken. */
@@ -65,7 +66,7 @@ export interface AdmissionState extends Pick<BeginRequest, "id" | "version"> {
 }
 
 export class CommandAdmission {
-  /** Called when this shard has aborted the transaction because slots have moved. */
+  /** Called when this shard has aborted the transaction because hash slots have moved. */
   onMoved: ((id: string) => void) | undefined;
   readonly #host: AdmissionHost;
   readonly #session: Session;

@@ -25,7 +25,10 @@ import { applyPrepared, TrialRunner } from "./prepared-writes.ts";
 
 /** How long a slow process can delay the writes of the others, in each try. */
 const DELAYS_MS = [100, 400, 1_600];
-/** The part of the delay that a round may use: clocks run at slightly different rates. */
+/**
+ * The fraction of the write delay within which all shards must take their snapshots. It is below 1
+ * because clocks run at slightly different rates.
+ */
 const USABLE_PART = 0.9;
 
 type InDoubt = readonly [id: string, decider: number];
@@ -46,7 +49,7 @@ interface Calls {
   end(round: number): void;
 }
 
-/** One shard's part of a round. */
+/** One shard's state in a round of taking snapshots on all shards. */
 interface Part {
   /** The round's own snapshot, which stays readable after the member transactions end. */
   readonly state: InteractiveTransaction;
@@ -81,8 +84,8 @@ export class ConsistentSnapshots {
       end: (_from, round) => this.#end(round),
     });
     host.links.onDown((shard) => {
-      // The delay is left to time out, because the meta shard may not have noticed the lost link
-      // and may still rely on it.
+      // End all snapshot rounds, but keep delaying acknowledgements until the timeout. The meta
+      // shard may not have noticed the lost link, and may still rely on that delay.
       if (shard === META_SHARD) for (const round of this.#parts.keys()) this.#end(round);
     });
   }

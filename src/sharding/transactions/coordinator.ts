@@ -75,7 +75,7 @@ export interface LockOptions extends Pick<BeginRequest, "purpose"> {
    * may be empty.
    */
   readonly claimed?: readonly number[];
-  /** The names to claim on each shard. See BeginRequest.names. */
+  /** The lock names of events and documents to wait for on each shard. See BeginRequest.names. */
   readonly names?: ReadonlyMap<number, StoredKeyRangeSet>;
 }
 
@@ -233,8 +233,8 @@ export class Coordinator implements TransactionControl {
       const open = this.#start(routes.map, false);
       const all = new Set([...open.map.shards, links.own].toSorted((a, b) => b - a));
       const shards = [...all].filter((shard) => links.linkToken(shard) !== undefined);
-      // While slots move, an exclusive lock would block the fetching of keys from their former
-      // shards.
+      // Do not lock exclusively while hash slots move, because that would block fetching keys from
+      // their former shards.
       const isExclusive = wantsExclusive && !open.map.isMoving;
       const first = isExclusive
         ? shards
@@ -251,7 +251,8 @@ export class Coordinator implements TransactionControl {
 
   /**
    * Begins a transaction whose keys are known, and locks them shard by shard. For an EXEC, it
-   * returns whether a watched key has changed. Keys of moving slots must already have been fetched.
+   * returns whether a watched key has changed. Keys of moving hash slots must already have been
+   * fetched.
    */
   async lock(
     locks: ReadonlyMap<number, LockRequest>,
@@ -311,7 +312,10 @@ export class Coordinator implements TransactionControl {
     trials.run(now, tip, change);
   }
 
-  /** Makes the commit fail unless the namespaces get the assumed ids. See BranchCalls.assume(). */
+  /**
+   * Makes the commit fail unless the namespaces have the ids that the transaction has used for
+   * them. See BranchCalls.assume().
+   */
   async assume(namespaces: readonly AssumedNamespace[]): Promise<void> {
     this.use(META_SHARD, true);
     await this.#service.call(META_SHARD, "assume", this.client, namespaces);
@@ -360,8 +364,8 @@ export class Coordinator implements TransactionControl {
       if (token !== undefined && open.hasWrites) this.use(META_SHARD, true);
       const committed = await open.commit(token);
       for (const hook of open.hooks) hook();
-      // The session may still depend on writes of this shard that are no part of the transaction.
-      // Their loss would turn the reply into an error, although the transaction is committed.
+      // Wait for the session's pending writes outside of the transaction, and ignore their loss. It
+      // would otherwise turn the reply into an error, although the transaction is committed.
       if (open.hasWrites) await this.branch.session.settled()?.catch(() => {});
       return committed;
     } catch (error) {

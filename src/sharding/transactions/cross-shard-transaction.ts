@@ -193,8 +193,8 @@ export class CrossShardTransaction {
   }
 
   /**
-   * Prepares the shards, in order if they still have to take their locks. Returns the stamp with
-   * the highest claim.
+   * Prepares the shards, in order if they still have to take their locks. Returns the commit stamp
+   * with the highest priority.
    */
   async #prepare(shards: readonly number[], decider: number) {
     const stamps: (ClaimedStamp | undefined)[] = [];

@@ -1,5 +1,5 @@
 /**
- * Holds the documents that prepared transactions have read and written on this shard. No
+ * Locks the documents that prepared transactions have read and written on this shard. No
  * conflicting operation runs until they are finished, so they can finish at any time. Queries read
  * ranges, which is why this tracks exact rows and ranges instead of the lock names of key-locks.ts.
  *
@@ -15,7 +15,10 @@ import { exclusiveFootprint } from "../../shard/retry-priorities.ts";
 import type { TransactionFootprint } from "../../shard/retry-priorities.ts";
 import { RowFootprint } from "./row-footprint.ts";
 
-/** The timeout of a claim. It equals the time that a call waits for a shard that is down. */
+/**
+ * How long an operation waits for locked rows. It equals the time that a call waits for a shard
+ * that is down.
+ */
 const WAIT_MS_MAX = 10_000;
 
 export interface RowHold {
@@ -72,7 +75,7 @@ export class HeldRows {
     return Array.from(this.#holds, ({ footprint }) => footprint);
   }
 
-  /** Holds the rows of a transaction that has just been prepared. */
+  /** Locks the rows of a transaction that has just been prepared. */
   hold(footprint: TransactionFootprint): RowHold {
     const hold = { footprint, release: () => void (this.#holds.delete(hold) && this.#grant()) };
     this.#holds.add(hold);
@@ -98,7 +101,9 @@ export class HeldRows {
     return true;
   }
 
-  /** Queues a claim on the rows. While it is granted, no conflicting transaction can prepare. */
+  /**
+   * Queues a request to use the rows. While it is granted, no conflicting transaction can prepare.
+   */
   claim(footprint: TransactionFootprint): RowClaim {
     const waiter: Waiter = { footprint, end: undefined };
     const release = (): void => {
@@ -128,7 +133,7 @@ export class HeldRows {
     return this.isFree(footprint) ? run() : this.#withClaim(footprint, run);
   }
 
-  /** Throws RowsLockedError if the operation writes rows that are held. */
+  /** Throws RowsLockedError if the operation writes rows that another transaction has locked. */
   check(operation: Operation): void {
     if (this.isEmpty) return;
     const footprint = new RowFootprint();
@@ -152,8 +157,8 @@ export class HeldRows {
   async #withClaim<T>(footprint: TransactionFootprint, run: () => T): Promise<Awaited<T>> {
     const { granted, release } = this.claim(footprint);
     await granted;
-    // Release in a later tick, because a caller may use this only to wait, and retry its write
-    // afterwards.
+    // Release the rows in a later tick, because `run` may only signal the end of the wait to a
+    // caller that then retries its write.
     this.#clock.soon(release);
     return await run();
   }

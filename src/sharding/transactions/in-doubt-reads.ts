@@ -30,8 +30,9 @@ export class InDoubtReads {
 
   /** Returns whether the transaction may have read rows that a prepared transaction writes. */
   affect(transaction: InteractiveTransaction, rows: TransactionFootprint): boolean {
-    // A transaction that has waited for retry priority, or runs long, has a snapshot that is newer
-    // than the recorded locks.
+    // Assume an in-doubt read if the transaction has moved to a newer snapshot and more
+    // transactions were prepared since the locks were recorded. Its snapshot moves if it waits for
+    // retry priority or runs long.
     const hasMovedOn = transaction.readVersion > this.#index;
     if (hasMovedOn && this.#prepared.count > this.#preparedCount) return true;
     if (this.#held.some((each) => footprintsConflict(each, rows))) return true;

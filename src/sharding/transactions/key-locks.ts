@@ -169,7 +169,7 @@ export class KeyLocks {
       for (let at = queue.length - 1; at >= 0; at--) {
         const entry = queue[at] as Entry;
         if (conflict(entry, request)) earlier.add(entry);
-        // A write lock already waits for all earlier locks on this name.
+        // Stop at a write lock, because it already waits for all earlier locks on this name.
         if (entry.isWrite) break;
       }
     }

@@ -59,7 +59,7 @@ export const keyOperations = {
   },
   readRows(session: Session, requests: readonly RowRequest[]): RowReply[] {
     const transaction = transactionOf(session);
-    // Writes may depend on these rows, even with SNAPSHOTREAD.
+    // Check these reads at commit even with SNAPSHOTREAD, because writes may depend on them.
     return transaction.checked(() => readRows(transaction, requests));
   },
   writeRows(session: Session, writes: readonly RowWrite[]): void {

@@ -103,7 +103,10 @@ function readSpan(view: ReadView, request: SpanRequest): RowSpan {
   return span;
 }
 
-/** Each shard counts its own keys, so the counts are derived here from the headers. */
+/**
+ * Applies another process's row writes. It updates the key counts from the header rows, because
+ * each shard counts its own keys.
+ */
 export function writeRows(tx: Transaction, writes: readonly RowWrite[], watcher: KeyWatcher): void {
   for (const [row, value] of writes) {
     if (typeof value === "string") {

@@ -9,7 +9,8 @@ import { namespaceIdOfMapRow, ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 
 /**
- * Lock names are stored with prepared transactions, so neither this value nor the hash may change.
+ * The number of hash bits that select the lock of an ordered map entry. Lock names are stored with
+ * prepared transactions, so neither this value nor the hash may change.
  */
 const STRIPE_BITS = 6;
 /**
@@ -64,8 +65,8 @@ export class LockNames extends AffectedKeyCollector {
 }
 
 /**
- * The priorities of a transaction's stamps on different shards. The client gets the stamp with the
- * highest priority.
+ * The priorities of a transaction's commit stamps on different shards. The client gets the stamp
+ * with the highest priority.
  */
 export const stampClaims = { none: 0, writesMap: 1, stampsMap: 2 } as const;
 
@@ -80,7 +81,8 @@ export function lockFootprintOf(transaction: InteractiveTransaction): LockFootpr
   const written = new LockNames();
   transaction.reportRows(read.reads, written);
   const { stampedRows } = transaction;
-  // Writing a stamp locks the whole map, so that a greater stamp cannot become visible first.
+  // Lock the whole ordered map if a commit stamp is written to it, so that a greater stamp cannot
+  // become visible first.
   for (const id of new Set(
     [...(stampedRows ?? [])].flatMap((row) => namespaceIdOfMapRow(row) ?? []),
   )) {

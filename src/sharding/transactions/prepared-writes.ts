@@ -31,7 +31,7 @@ type StatisticsChange = readonly [bucketId: number, documents: number, bytes: nu
 type Call = readonly [kind: string, argument: Uint8Array];
 
 export interface PreparedHeader {
-  /** The commit-point shard. */
+  /** The commit-point shard, whose own commit decides whether the transaction is committed. */
   readonly decider: number;
   readonly lock: LockRequest;
   /**
@@ -121,7 +121,7 @@ function statisticsChanges(operation: Operation, tip: ReadView): StatisticsChang
   const put = (row: Key): void => void ids.add(bucketIdOfTotalsKey(row));
   operation.peek({ put, delete: () => {}, deleteRange: () => {} });
   return [...ids].flatMap((id) => {
-    // A bucket that was dropped has no statistics.
+    // Skip a bucket that was dropped, because it has no statistics.
     if (id === undefined || operation.get(bucketTotalsKey(id)) === undefined) return [];
     const before = readBucketTotals(tip, id);
     const after = readBucketTotals(operation, id);

@@ -36,7 +36,7 @@ export interface PreparedTransaction {
   readonly coordinator: number | undefined;
   /** The granted key lock, which `PreparedTransactions` takes over and later releases. */
   readonly lock: KeyLock;
-  /** The document rows to hold. They must be free. */
+  /** The document rows to lock. No other transaction may have locked them. */
   readonly footprint: RowFootprint;
 }
 
@@ -150,7 +150,8 @@ export class PreparedTransactions {
   finish(id: string, isCommitted: boolean): Promise<void> | undefined {
     const entry = this.#entries.get(id);
     if (entry === undefined) return undefined;
-    // Both the coordinator and the commit-point shard may report the outcome.
+    // Keep the first report of the outcome. Both the coordinator and the commit-point shard may
+    // send one.
     entry.isCommitted ??= isCommitted;
     assert(entry.isCommitted === isCommitted, () => `The decision on ${id} must not change`);
     assert(this.#own.locks.isHeld(entry.lock), "A prepared transaction must hold its lock");
@@ -198,7 +199,8 @@ export class PreparedTransactions {
     withoutQuotas(shard, () => {
       locks.asHolder(entry.lock, () => held.unchecked(() => shard.run(finish)));
     });
-    // The quotas were measured again after the prepare, without this transaction's rows.
+    // Measure quota usage again if it was measured while this transaction was prepared, because
+    // that missed its rows.
     if (namespaces.version !== entry.version) namespaces.touch();
     await shard.tipDurable();
     this.#forget(entry);
