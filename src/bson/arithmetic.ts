@@ -4,8 +4,8 @@
  *   int32  < int64 < double < decimal
  *
  * An int32 that overflows becomes an int64. An int64 overflow yields a double in expressions but is
- * an error in updates. Therefore the …Exactly functions return undefined on overflow, and the
- * others return a double.
+ * an error in updates. Therefore addExactly() and multiplyExactly() return undefined on overflow,
+ * and the others return a double.
  */
 import { INT64_MIN, isInt64 } from "../base/bigints.ts";
 import {
@@ -74,7 +74,7 @@ export function toDecimal(value: BsonNumber, digits: 15 | 34 = 15): Decimal {
   if (double === 0) {
     return { kind: "finite", isNegative: Object.is(double, -0), coefficient: 0n, exponent: 0 };
   }
-  // toExponential() is exact for any number of digits.
+  // Take the digits from toExponential(), which is exact for any number of digits.
   const [text = "", power = ""] = double.toExponential(digits - 1).split("e");
   return decimalOf(BigInt(text.replace(".", "")), Number(power) - digits + 1);
 }
@@ -220,7 +220,8 @@ export function round(value: BsonNumber, mode: RoundingMode, places = 0): BsonNu
   const quick = roundQuickly(double, mode, places);
   if (quick !== undefined) return toBsonDouble(quick);
   const decimal = quantizeDecimal(toDecimal(value, 34), -places, mode);
-  // Rounding beyond the 34th significant digit leaves the value unchanged.
+  // NaN means that the rounding position lies beyond the 34th significant digit, so return the
+  // value unchanged.
   if (decimal.kind === "nan") return value;
   return toBsonDouble(decimalToDouble(writeDecimal(decimal)));
 }

@@ -1,6 +1,6 @@
 /**
  * Compares a value in BSON with a decoded one. Arrays and documents are not decoded, and the first
- * difference ends the walk, so a small operand is cheap however large the stored value is.
+ * difference ends the comparison, so a small operand is cheap however large the stored value is.
  */
 import { countWork } from "../base/work-meter.ts";
 import { compareUtf8, compareValues, comparatorForNestedValues } from "./compare.ts";

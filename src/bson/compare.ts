@@ -12,8 +12,8 @@ import type { Binary, BsonArray, BsonDate, BsonDocument, BsonValue, ObjectId } f
 export interface StringComparator {
   (a: string, b: string): number;
   /**
-   * A variant that returns NaN for strings so long that they need inSteps(). Only slow comparators
-   * have it.
+   * Compares like the comparator itself, but returns NaN if the strings are so long that the caller
+   * must use inSteps(). Only slow comparators have this variant.
    */
   readonly unlessLong?: StringComparator;
   readonly inSteps?: (a: string, b: string) => Generator<undefined, number, undefined>;
@@ -43,7 +43,7 @@ export function compareValues(
   return compareAny(a ?? null, b ?? null, compareText);
 }
 
-/** The number of work units after which compareWithinBudget() gives up. */
+/** The number of `workMeter` units after which compareWithinBudget() gives up. */
 const SHORT_WORK = 8_192;
 /** Comparisons of arrays and documents give up and return NaN once `workMeter` exceeds `stopAt`. */
 const limit = { stopAt: Number.POSITIVE_INFINITY };
@@ -120,7 +120,7 @@ export function compareUtf8(a: string, b: string): number {
     const x = a.charCodeAt(at);
     const y = b.charCodeAt(at);
     if (x === y) continue;
-    // Surrogates stand for code points above all others.
+    // Sort a surrogate after every other code unit, because it encodes a code point above U+FFFF.
     const isHighX = (x & 0xf800) === 0xd800;
     const isHighY = (y & 0xf800) === 0xd800;
     return isHighX === isHighY ? x - y : isHighX ? 1 : -1;

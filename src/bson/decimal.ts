@@ -11,7 +11,8 @@ import { countWork } from "../base/work-meter.ts";
 import { Decimal128 } from "./types.ts";
 
 /**
- * The work units counted for each decode or encode, since a decimal operation takes microseconds.
+ * The `workMeter` units counted for each decode or encode, since a decimal operation takes
+ * microseconds.
  */
 const DECIMAL_WORK = 100;
 
@@ -44,8 +45,8 @@ export function readDecimal({ bytes }: Decimal128): Decimal {
   const combination = Number((bits >> 122n) & 0x1fn);
   if (combination === 0b11111) return { kind: "nan" };
   if (combination === 0b11110) return { kind: "infinity", isNegative };
-  // Exponents that begin with 11 are two bits lower and imply a coefficient that is too large,
-  // which the standard reads as zero.
+  // If the two bits after the sign are 11, the exponent is stored two bits lower. This form implies
+  // a coefficient above the maximum, which the standard reads as zero.
   const isLarge = combination >> 3 === 0b11;
   const shift = isLarge ? COEFFICIENT_BITS - 2n : COEFFICIENT_BITS;
   const exponent = Number((bits >> shift) & 0x3fffn) - EXPONENT_BIAS;

@@ -22,7 +22,7 @@ import type { BsonDocument, BsonValue } from "./types.ts";
  */
 export type TypeWrapperReader = (object: BsonDocument, isElement: boolean) => BsonValue;
 
-/** An error thrown by an `TypeWrapperReader`. The parser adds the position to the message. */
+/** An error thrown by a `TypeWrapperReader`. The parser adds the position to the message. */
 export class TypeWrapperError extends Error {}
 
 /** Integers with at most this many characters are exact as JavaScript numbers. */

@@ -217,7 +217,8 @@ function doubleKey(value: number): Key {
 }
 
 function dateKey(ms: number): Key {
-  // Dates outside of 2^53 ms are rounded, as they are in memory.
+  // Encode the time as an int64. A date beyond 2^53 ms was already rounded when it was decoded to a
+  // number.
   scratch.setBigInt64(0, BigInt(ms));
   return keyU32((scratch.getUint32(0) ^ 0x80000000) >>> 0) + keyU32(scratch.getUint32(4));
 }

@@ -168,7 +168,7 @@ function readBinary(value: BsonValue, object: BsonDocument): BsonValue | undefin
   if (isDocument(value) && type === undefined && value.size === 2) {
     return binaryOf(value.get("base64"), value.get("subType"));
   }
-  // In version 1 the type may be a number.
+  // Convert a numeric subtype, which Extended JSON version 1 allows, to hexadecimal text.
   return binaryOf(value, typeof type === "number" ? type.toString(16) : type);
 }
 

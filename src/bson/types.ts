@@ -281,7 +281,7 @@ export function bsonTypeByName(name: string): number | undefined {
   return undefined;
 }
 
-/** Fields for documentOf(). */
+/** A plain object of BSON values by field name, which documentOf() converts to a document. */
 export type NamedValues = Readonly<Record<string, BsonValue | undefined>>;
 
 /** Builds a document from an object, omitting undefined fields. */
