@@ -20,7 +20,8 @@ export class CollationAlphabet {
     this.#characters = allCharacters().concat(contractions).sort(compareBase);
     let end = IGNORABLE_SEPARATOR;
     for (const character of this.#characters) {
-      // A character that sorts before the end of a letter begins with that letter.
+      // Skip a character that begins with the previous base letter, which is the case if it sorts
+      // no later than `end`.
       if (compareBase(character, end) <= 0) continue;
       this.#letters.push(character);
       end = character + HIGHEST_CHARACTER;

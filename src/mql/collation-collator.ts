@@ -33,10 +33,13 @@ export function consistentCompare(locale: string, options: Intl.CollatorOptions)
  * prefix. It may match other characters, too.
  */
 function contextualCharacters(options: Intl.ResolvedCollatorOptions): RegExp | undefined {
-  // Ignored punctuation hides the accent after it, and some locales treat letters as accents.
+  // With ignored punctuation, match everything beyond Latin: an accent after such punctuation is
+  // ignored too, and some locales treat letters as accents.
   if (options.ignorePunctuation) return beyondLatin;
-  // Non-ASCII digits can continue a number.
+  // With numeric ordering, match the range that contains the non-ASCII digits, because they can
+  // continue a number.
   if (options.numeric) return /[\u0660-\uffff]/;
-  // Japanese length and iteration marks depend on the preceding kana, which may be voiced.
+  // For Japanese, match the voicing marks, because length and iteration marks depend on the
+  // preceding kana, which may be voiced.
   return /^ja\b/.test(options.locale) ? /[\u3099\u309a]/ : undefined;
 }

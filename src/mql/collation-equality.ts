@@ -58,7 +58,8 @@ export function createCompareAndFold(
   const atOnce: CountedCompare = (a, b, spent) => {
     countWork(Math.min(a.length, b.length) >> 4);
     if (a === b) return 0;
-    // The collator skips a long common prefix faster than the test for ASCII does.
+    // For long strings, call the collator before areSameAscii(), because the collator skips a long
+    // common prefix faster.
     const isLong = a.length > FOLD_PIECE_LENGTH;
     if (!isLong && only?.areSameAscii(a, b) === true) return 0;
     checkCombiningMarks(a);
@@ -103,14 +104,15 @@ function compareTextOf(atOnce: CountedCompare, inSteps: CompareInSteps): StringC
   return Object.assign(atOnce, { unlessLong, inSteps, forParts });
 }
 
-/** Works like compareLevels(), but pauses between collator calls. */
+/** Works like compareLevels(), but yields to the event loop between collator calls. */
 function levelsInSteps(levels: readonly CollationLevel[]): CompareInSteps {
   const collators = levels.map((level) => [level, collatorOf(level)] as const);
   return function* (a, b) {
     checkCombiningMarks(a);
     checkCombiningMarks(b);
     for (const [level, compare] of collators) {
-      // The collator needs whole texts: a letter at the end outweighs an accent at the beginning.
+      // Compare the whole strings instead of pieces, because a letter at the end outweighs an
+      // accent at the beginning.
       const order = compare(yield* visibleText(a, level), yield* visibleText(b, level));
       countWork(Math.min(a.length, b.length) >> 4);
       if (shouldPause()) yield undefined;
@@ -204,7 +206,8 @@ function* foldLevels(
   checkCombiningMarks(text);
   const folded: string[] = [];
   for (const [at, fold] of folds.entries()) {
-    // A number or a contraction continues across any number of hidden spaces.
+    // Remove ignored spaces before splitting the text into pieces, because a number or a
+    // contraction continues across any number of them.
     const own = yield* visibleText(text, levels[at] as CollationLevel);
     folded.push(yield* foldInPieces(own, fold));
   }
@@ -234,8 +237,9 @@ const coarser: Readonly<Record<Sensitivity, Sensitivity | undefined>> = {
 };
 
 function folderOf(level: CollationLevel): TextFolder {
-  // The search for units requires accents to be compared from left to right, unlike in Canadian
-  // French. The direction does not affect equality.
+  // Use plain French for all French locales. The search for collation units needs accents to be
+  // compared from left to right, unlike in Canadian French, and the direction does not affect
+  // equality.
   const locale = level.locale.replace(/^fr\b.*?(?=-u-|$)/, "fr");
   const compareBy = (sensitivity: Sensitivity): StringComparator => {
     return collatorOf({ ...level, locale, options: { ...level.options, sensitivity } });

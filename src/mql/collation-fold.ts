@@ -40,7 +40,7 @@ interface Cluster {
   readonly text: string;
   /** The folded form, as UTF-16 code units. */
   readonly folded: readonly number[];
-  /** The collation units, each followed by SEPARATOR, as UTF-16 code units. */
+  /** The collation units, each followed by IGNORABLE_SEPARATOR, as UTF-16 code units. */
   readonly spelled: readonly number[];
   /** Whether the cluster has no base letter. */
   readonly isAccent: boolean;
@@ -117,7 +117,8 @@ export class TextFolder {
     return (
       this.#joinAndVerify(text, this.#clustersByPairs(text)) ??
       this.#joinAndVerify(text, this.#clustersByCuts(text.normalize("NFD"))) ??
-      // ICU does not always compare a text as its normal form.
+      // Finally try the unnormalized text, because ICU does not always treat a text as equal to its
+      // normal form.
       this.#joinAndVerify(text, this.#clustersByCuts(text))
     );
   }
@@ -194,8 +195,8 @@ export class TextFolder {
   }
 
   /**
-   * Splits a string into clusters at every position where inserting SEPARATOR does not change how
-   * it collates.
+   * Splits a string into clusters at every position where inserting IGNORABLE_SEPARATOR does not
+   * change how it collates.
    */
   #clustersByCuts(text: string): readonly Cluster[] | undefined {
     const clusters: Cluster[] = [];
@@ -256,7 +257,9 @@ export class TextFolder {
     const { speller, compareBase } = this.#options;
     const units = speller.spell(text);
     const hidesAccents = speller.hidesAccents(text);
-    // The second half of "Ǌ" exists only as "🄙", whose parenthesis can hide the next accent.
+    // Verify with the original text if its last unit, unlike the text, makes the collator ignore a
+    // following accent. For example, the second half of "Ǌ" exists only as "🄙", whose parenthesis
+    // can have that effect.
     const isUsable = hidesAccents || !speller.hidesAccents(units.at(-1) ?? "");
     return {
       text,

@@ -1,17 +1,17 @@
 /**
- * Limits the collation work that runs without pausing. The limits do not apply to index keys,
- * because a stored document must always have its keys.
+ * Limits the collation work that runs without yielding to the event loop. The limits do not apply
+ * to index keys, because a stored document must always have its keys.
  */
 import type { StringComparator } from "../bson/compare.ts";
 import { compareLevels } from "./collation-order.ts";
 import type { CollationLevel } from "./collation-order.ts";
 import { mqlError } from "./mql-error.ts";
 
-/** The maximum number of characters that are folded without a pause. */
+/** The maximum number of characters that are folded without yielding to the event loop. */
 export const FOLDED_LENGTH_MAX = 131_072;
 /**
- * The maximum number of characters that are compared or normalized without a pause. Both are faster
- * than folding.
+ * The maximum number of characters that are compared or normalized without yielding to the event
+ * loop. Both are faster than folding.
  */
 export const COMPARED_LENGTH_MAX = 1_048_576;
 /** The longest run of combining marks in Unicode's stream-safe text format. */

@@ -1,7 +1,7 @@
 /**
- * Folds a long string piece by piece, with pauses. The string is split only between characters that
- * do not affect each other, so the result is the same as folding it whole. A stretch without such
- * positions is one piece, whose length is limited.
+ * Folds a long string piece by piece while yielding to the event loop. The string is split only
+ * between characters that do not affect each other, so the result is the same as folding it whole.
+ * A stretch without such positions is one piece, whose length is limited.
  */
 import { countWork } from "../base/work-meter.ts";
 import { checkCollationLimit, FOLDED_LENGTH_MAX } from "./collation-limits.ts";
@@ -10,7 +10,10 @@ import type { Pausable } from "./steps.ts";
 
 type Fold = (text: string) => string;
 
-/** The number of characters that are folded between pauses, which takes about a millisecond. */
+/**
+ * The number of characters that are folded between two yields to the event loop, which takes about
+ * a millisecond.
+ */
 export const FOLD_PIECE_LENGTH = 8_192;
 /**
  * The number of characters tested on each side of a split position. It exceeds the length of any
@@ -27,7 +30,10 @@ const UNFOLDED = "\u0003";
 const independent = /[\p{Lu}\p{Ll}\p{Lo}\p{N}\p{P}\p{S}\p{Z}\t\n\r]/gu;
 let baseCollator: Intl.Collator | undefined;
 
-/** Folds a long string with pauses. `fold` must be the folding function of a single level. */
+/**
+ * Folds a long string while yielding to the event loop. `fold` must be the folding function of a
+ * single level.
+ */
 export function* foldInPieces(
   text: string,
   fold: Fold,
@@ -59,8 +65,9 @@ function checkUncut(length: number): void {
 const noMark = /\P{M}/gu;
 
 /**
- * Applies `change` to a long string with pauses. `change` must treat each character and its
- * combining marks independently, and the string must have passed checkCombiningMarks().
+ * Applies `change` to a long string while yielding to the event loop. `change` must treat each
+ * character and its combining marks independently, and the string must have passed
+ * checkCombiningMarks().
  */
 export function* transformInPieces(
   text: string,
@@ -85,8 +92,8 @@ export function* transformInPieces(
 function canCut(text: string, at: number, fold: Fold): boolean {
   countWork(8 * CONTEXT_LENGTH);
   const after = text.slice(at, at + CONTEXT_LENGTH);
-  // A few symbols are ignorable, so characters beyond the tested context could affect each other
-  // across them.
+  // Never split before a symbol that the collator ignores, because characters beyond the tested
+  // context could affect each other across it.
   baseCollator ??= new Intl.Collator("en", { sensitivity: "base" });
   if (baseCollator.compare([...after][0] ?? "", "") === 0) return false;
   return [1, CONTEXT_LENGTH].every((length) => {

@@ -28,7 +28,8 @@ export function findCollationUnits(
 ): readonly string[] | undefined {
   const bounds = boundsOf(text, candidates, compare);
   const last = candidates.length - 1;
-  // Equal prefixes have the same continuations. Trying each of them would take exponential time.
+  // Remember the prefixes tried at each position, and skip equal ones. They have the same
+  // continuations, so trying each would take exponential time.
   const tried = candidates.map((): string[] => []);
   const search = (start: string, at: number): readonly string[] | undefined => {
     const rest = bounds[at];

@@ -7,7 +7,7 @@
  * units. Each sensitivity refines the spelling of a coarser one: letters first, then accents, then
  * case.
  *
- * Invariant: the units, with SEPARATOR between them, compare as equal to the text.
+ * Invariant: the units, with IGNORABLE_SEPARATOR between them, compare as equal to the text.
  */
 import type { StringComparator } from "../bson/compare.ts";
 import { HIGHEST_CHARACTER } from "./collation-alphabet.ts";
@@ -20,7 +20,7 @@ import type { UnitCandidate } from "./collation-search.ts";
 export interface SpellerOptions {
   readonly compare: StringComparator;
   /**
-   * The speller for the next coarser sensitivity, or undefined if `compare` considers only base
+   * The instance for the next coarser sensitivity, or undefined if `compare` considers only base
    * letters.
    */
   readonly coarser: CollationSpeller | undefined;

@@ -10,7 +10,10 @@ export interface Collation {
   readonly compareText: StringComparator;
   /** Returns a canonical form that all equal strings share. Index keys and groups use it. */
   foldText(text: string): string;
-  /** Works like foldText(), but pauses in long strings. It is omitted if folding is always fast. */
+  /**
+   * Works like foldText(), but yields to the event loop while it processes long strings. It is
+   * omitted if folding is always fast.
+   */
   readonly foldInSteps?: (text: string) => Pausable<string>;
   /**
    * All options including defaults, as MongoDB reports them. Equal collations have equal options.

@@ -1,4 +1,4 @@
-/** Compares large arrays, documents and collated strings with pauses. */
+/** Compares large arrays, documents and collated strings while yielding to the event loop. */
 import { must } from "../base/assert.ts";
 import {
   compareFieldTypeAndName,
@@ -48,7 +48,7 @@ export function* compareInSteps(
   return compareWithinBudget(a, b, compareText) ?? (yield* compareParts(a, b, compareText));
 }
 
-/** Compares two arrays, two documents or two collated strings with pauses. */
+/** Compares two arrays, two documents or two collated strings while yielding to the event loop. */
 function* compareParts(
   a: BsonValue,
   b: BsonValue,

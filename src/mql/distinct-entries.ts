@@ -16,7 +16,7 @@ export interface DistinctEntry {
   readonly value: BsonValue;
 }
 
-/** The cost, in work units, of building a key and looking it up. */
+/** The CPU cost, in `workMeter` units, of building a key and looking it up. */
 const ENTRY_WORK = 8;
 
 /** Yields every value at `path` with its key. The caller removes duplicates. */

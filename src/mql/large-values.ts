@@ -1,6 +1,6 @@
 /**
- * Decodes and encodes large values with pauses, because 16 MB of small values take a third of a
- * second.
+ * Decodes and encodes large values while yielding to the event loop, because 16 MB of small values
+ * take a third of a second.
  */
 import { countWork } from "../base/work-meter.ts";
 import { ElementCursor, readValue } from "../bson/read.ts";
@@ -14,13 +14,16 @@ import { mqlError } from "./mql-error.ts";
 import { interruptibleLoop, finishInterruptibly, withResumeFrame, shouldPause } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
 
-/** BSON up to this size is decoded without pausing. */
+/** BSON up to this size is decoded without yielding to the event loop. */
 export const LARGE_VALUE_BYTES = 64 * 1024;
-/** A value with up to this many nested values is encoded without pausing. */
+/** A value with up to this many nested values is encoded without yielding to the event loop. */
 const LARGE_PARTS = 8_192;
-/** A string counts as one more value for every 32 characters. */
+/**
+ * When the size of a value is estimated, every 2^5 = 32 characters of a string count as one more
+ * nested value.
+ */
 const TEXT_PART_BITS = 5;
-/** Arrays up to this length are processed in a plain loop that cannot pause. */
+/** Arrays up to this length are processed in a plain loop that cannot yield to the event loop. */
 const SHORT_LENGTH = 16;
 /**
  * The limit on the encoded size. A value that refers to the same parts many times could otherwise
@@ -80,7 +83,7 @@ export function mapElementsInterruptibly(
   return results;
 }
 
-/** Works like toDecoded(), but pauses in a large document. */
+/** Works like toDecoded(), but yields to the event loop while it processes a large document. */
 export function* decodeInSteps(document: MqlDocument): Pausable<BsonDocument> {
   if (isDecoded(document) || document.length <= LARGE_VALUE_BYTES) return toDecoded(document);
   const raw = { bytes: document, type: bsonTypes.document, at: 0, end: document.length };
@@ -102,7 +105,8 @@ export function encodeIfSmall(document: MqlDocument): Buffer | undefined {
 }
 
 /**
- * Returns whether a value is an array or document that is large enough to be processed with pauses.
+ * Returns whether a value is an array or document so large that processing it must yield to the
+ * event loop.
  */
 export function isLargeValue(value: BsonValue | undefined): value is BsonArray | BsonDocument {
   return typeof value === "object" && partsLeft(value, LARGE_PARTS) < 0;

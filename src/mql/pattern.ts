@@ -20,7 +20,10 @@ import { invalidPatternError } from "./regex/syntax.ts";
 import type { ParsedPattern } from "./regex/syntax.ts";
 import type { Steps, Pausable } from "./steps.ts";
 
-/** The cost, in work units, of compiling a pattern and building the first states of its DFA. */
+/**
+ * The CPU cost, in `workMeter` units, of compiling a pattern and building the first states of its
+ * DFA.
+ */
 const COMPILE_WORK = 8_000;
 
 /** The maximum length of a pattern, as in MongoDB's PCRE2. */
@@ -109,7 +112,10 @@ export class CompiledRegex {
     return withResumeFrame(() => finishInterruptibly(this.search(subject)))(undefined) === true;
   }
 
-  /** Returns whether the pattern matches anywhere in the subject, with pauses. */
+  /**
+   * Returns whether the pattern matches anywhere in the subject. A long search yields to the event
+   * loop.
+   */
   *search(subject: RegexSubject): Pausable<boolean> {
     const tester = (this.#tester ??= this.#makeTester());
     const isShort = tester instanceof Dfa && subject.end - subject.start < SHORT_TEXT_BYTES;

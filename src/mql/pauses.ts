@@ -1,6 +1,7 @@
 /**
- * Lets ordinary functions that evaluate expressions, such as filters and projections, pause so that
- * they do not block the event loop. Progress is measured in the work units of `workMeter`.
+ * Lets ordinary functions that evaluate expressions, such as filters and projections, pause (yield
+ * to the event loop) so that they do not block other requests. Progress is measured in the work
+ * units of `workMeter`.
  *
  * tryWithoutPausing() calls the function directly, which is enough for nearly all documents. If the
  * call does too much work, it is abandoned, and computeInSlices() calls the function again as often
@@ -24,7 +25,7 @@ import { estimateValueMemory } from "./value-memory.ts";
 
 type Value = BsonValue | undefined;
 
-/** The number of work units between two pauses, which take about a millisecond. */
+/** The number of work units between two yields to the event loop: about a millisecond of work. */
 export const WORK_PER_SLICE = 16_384;
 /** The number of work units after which tryWithoutPausing() abandons a call. */
 export const ATTEMPT_WORK_MAX = 4 * WORK_PER_SLICE;
@@ -122,11 +123,14 @@ export function withPauses<T>(memory: SharedMemoryBudget | undefined, run: () =>
   }
 }
 
-/** Returns true once per slice of work. The caller must then yield a pause. */
+/**
+ * Returns true once per slice of work. The caller must then yield undefined, which lets the event
+ * loop run.
+ */
 export function shouldPause(): boolean {
   workMeter.done++;
-  // Inside an interruptible call, the yield does not reach the query's consumer, so the pause must
-  // remain due.
+  // Inside an interruptible call, leave `turnAt` unchanged. A yield there does not reach the
+  // query's consumer, so yielding to the event loop must remain due.
   if (state.stopAt !== NEVER) return workMeter.done > state.stopAt;
   if (workMeter.done < state.turnAt) return false;
   state.turnAt = workMeter.done + WORK_PER_SLICE;
@@ -168,7 +172,8 @@ export function tryWithoutPausing<A, R>(
 }
 
 /**
- * Calls `compute` repeatedly, with a pause before each slice of work, until it returns a result.
+ * Calls `compute` repeatedly, yielding to the event loop before each slice of work, until it
+ * returns a result.
  */
 export function* computeInSlices<A, R>(compute: (argument: A) => R, argument: A): Pausable<R> {
   const root = new Frame();
@@ -234,8 +239,8 @@ export function runOutsideFrames<T>(run: () => T, workMax = NEVER): T | typeof u
 }
 
 /**
- * Abandons an tryWithoutPausing() that has exceeded its work limit. It has no effect in a resumed
- * call, which pauses between operators.
+ * Abandons a tryWithoutPausing() call that has exceeded its work limit. It has no effect in a
+ * resumed call, which pauses between operators.
  */
 export function interruptIfOverBudget(): void {
   if (workMeter.done > state.stopAt && state.frame === undefined) throw interruption;

@@ -18,7 +18,10 @@ import { shouldPause } from "./pauses.ts";
 import { groupKeyInSteps } from "./pipeline/group-key.ts";
 import type { Pausable } from "./steps.ts";
 
-/** The cost, in work units, of following one path into an array element and building its key. */
+/**
+ * The CPU cost, in `workMeter` units, of following one path into an array element and building its
+ * key.
+ */
 const ELEMENT_WORK = 6;
 
 /**
@@ -49,7 +52,7 @@ export const toOrderedKeyPart: ToKeyPart = (value) => {
   return value === emptyArray ? emptyArrayKey : orderedKeyOfRaw(value);
 };
 
-/** Works like toOrderedKeyPart(), but pauses in a large value. */
+/** Works like toOrderedKeyPart(), but yields to the event loop while it processes a large value. */
 export function* toOrderedKeyPartInSteps(value: RawValue): Pausable<string> {
   return yield* groupKeyInSteps(yield* readInSteps(value));
 }
@@ -86,7 +89,7 @@ export function readSortKey(bytes: Buffer, reader: SortKeyReader): readonly unkn
   return firstOf(startPositions(bytes, reader), reader);
 }
 
-/** Works like readSortKey(), but pauses in a large document. */
+/** Works like readSortKey(), but yields to the event loop while it processes a large document. */
 export function readSortKeyInSteps(
   bytes: Buffer,
   reader: SortKeyReader,

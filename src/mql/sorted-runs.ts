@@ -1,6 +1,7 @@
 /**
- * A stable merge sort that can pause after any comparison, and inside of a long one. It begins with
- * the runs that the input already has, so sorted or reversed input takes one pass.
+ * A stable merge sort that can yield to the event loop after any comparison, and inside of a long
+ * one. It begins with the runs that the input already has, so sorted or reversed input takes one
+ * pass.
  */
 import { workMeter } from "../base/work-meter.ts";
 import type { ComparisonOrSteps } from "./compare-large.ts";
@@ -9,7 +10,7 @@ import type { Pausable } from "./steps.ts";
 
 type Compare<T> = (a: T, b: T) => ComparisonOrSteps;
 
-/** Works like toSorted(), but pauses. A short sort does not yield. */
+/** Works like toSorted(), but yields to the event loop. A short sort does not yield. */
 export function* sortedInSteps<T>(items: readonly T[], compare: Compare<T>): Pausable<T[]> {
   const sort = new MergeSort(items, compare);
   let ends = yield* sort.findRuns();

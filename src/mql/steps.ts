@@ -7,10 +7,12 @@
  */
 export type Steps<T> = Iterable<T | undefined>;
 
-/** A computation that yields only pauses and then returns one result. */
+/**
+ * A computation that yields undefined wherever the event loop may run, and then returns one result.
+ */
 export type Pausable<T> = Generator<undefined, T, undefined>;
 
-/** Yields the results and ignores the pauses. */
+/** Yields only the results, skipping the undefined steps at which the event loop could run. */
 export function* resultsWithoutPauses<T>(steps: Steps<T>): Iterable<T> {
   for (const step of steps) if (step !== undefined) yield step;
 }

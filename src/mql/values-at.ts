@@ -11,7 +11,7 @@ import { isLargeRaw, readInSteps } from "./large-values.ts";
 import { shouldPause } from "./pauses.ts";
 import type { Steps, Pausable } from "./steps.ts";
 
-/** The cost, in work units, of following a path into one array element. */
+/** The CPU cost, in `workMeter` units, of following a path into one array element. */
 const ELEMENT_WORK = 4;
 
 export function valuesAt(document: Buffer, path: string): readonly BsonValue[] {
@@ -26,7 +26,7 @@ export function unexpandedValuesAt(document: Buffer, path: string): readonly Bso
   return values;
 }
 
-/** Works like valuesAt(), but pauses in a large document. */
+/** Works like valuesAt(), but yields to the event loop while it processes a large document. */
 export function* valuesAtInSteps(document: Buffer, path: string): Steps<BsonValue> {
   const names = path.split(".").map((name) => Buffer.from(name, "utf8"));
   const values: BsonValue[] = [];

@@ -1,6 +1,6 @@
 /**
  * Implements shard keys: the fields whose hash assigns each document of a divided collection to a
- * slot.
+ * hash slot.
  */
 import { crc16OfLatin1, SLOT_COUNT } from "../../base/crc16.ts";
 import type { Key } from "../../base/key.ts";
@@ -47,8 +47,8 @@ export class ShardKey {
   }
 
   /**
-   * Returns the slot of a document. A missing field counts as null. Throws if a path of the key
-   * contains an array.
+   * Returns the hash slot of a document. A missing field counts as null. Throws if a path of the
+   * key contains an array.
    */
   slotOf(document: Buffer): number {
     let key = "";
@@ -56,7 +56,7 @@ export class ShardKey {
     return slotOfKey(key);
   }
 
-  /** Returns the slots that can contain matching documents, or undefined if any slot can. */
+  /** Returns the hash slots that can contain matching documents, or undefined if any slot can. */
   slotsOf(filter: FilterNode, collation?: Collation): ReadonlySet<number> | undefined {
     const keys = this.valuesOf(filter, collation);
     return keys && new Set(keys.map(slotOfKey));
@@ -81,7 +81,9 @@ export class ShardKey {
     return keys;
   }
 
-  /** Throws unless all documents with the same key in this unique index are in the same slot. */
+  /**
+   * Throws unless all documents with the same key in this unique index are in the same hash slot.
+   */
   checkUnique(index: { readonly key: BsonDocument; readonly collation?: unknown }): void {
     const fields = [...index.key.keys()];
     const begins = this.paths.every((path, at) => fields[at] === path);
@@ -91,7 +93,10 @@ export class ShardKey {
   }
 }
 
-/** Stored documents depend on this function: it must never change. */
+/**
+ * Returns the hash slot of a shard key value. The result must never change, because it determines
+ * where existing documents are stored.
+ */
 function slotOfKey(key: Key): number {
   return crc16OfLatin1(key) % SLOT_COUNT;
 }

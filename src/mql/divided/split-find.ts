@@ -32,7 +32,7 @@ export interface FullFindRequest extends ShardFindRequest {
 export interface SplitFind {
   /** The request for each shard. */
   readonly part: ShardFindRequest;
-  /** The parsed filter, from which ShardKey.slotsOf() selects the slots to query. */
+  /** The parsed filter, from which ShardKey.slotsOf() selects the hash slots to query. */
   readonly filter: FilterNode;
   readonly merge: (parts: readonly Steps<Buffer>[]) => Steps<Buffer>;
 }
@@ -50,7 +50,8 @@ export function splitFind(find: FullFindRequest, query: QueryContext): SplitFind
   const isReversed = natural !== undefined && areEqual(natural, -1);
   const wanted = find.projection?.size ? find.projection : undefined;
   const projection = wanted && compileProjection(wanted, context);
-  // The merge needs the sort keys and the _id.
+  // Let the shards apply the projection only if there is no sort and it leaves _id alone, because
+  // merging their results needs the sort keys and the _id.
   const isPushed = order === undefined && wanted?.has("_id") === false;
   return {
     part: {

@@ -29,7 +29,7 @@ type Parts = readonly Steps<Buffer>[];
 export interface SplitPipeline {
   /** The request for each shard. */
   readonly part: ShardFindRequest | { readonly pipeline: BsonArray };
-  /** The parsed filter, from which ShardKey.slotsOf() selects the slots to query. */
+  /** The parsed filter, from which ShardKey.slotsOf() selects the hash slots to query. */
   readonly filter: FilterNode;
   readonly end: PipelineEnd | undefined;
   readonly merge: (parts: Parts, sources: PipelineSources) => Steps<Buffer>;
@@ -81,7 +81,8 @@ function splitStages(stages: BsonArray, whole: Pipeline, context: QueryContext):
   }
   const matched = first.findLastIndex(({ name }) => name === "$match") + 1;
   const count = next?.name === "$sort" ? dependent : matched;
-  // The text score is recomputed after the merge, which requires the unchanged document.
+  // For a $text search, fetch whole documents from the shards, because the text score is recomputed
+  // from them after the merge.
   const isScored = first[0]?.name === "$match" && hasTextSearch(first[0].argument);
   if (isScored || first.slice(0, count).every(({ name }) => name === "$match")) {
     const start = whole.start as FullFindRequest;

@@ -9,7 +9,7 @@ import type { ValueAccumulator } from "./value-accumulators.ts";
 
 /**
  * An accumulator compiled with its argument and shared by all groups. It needs only the value of
- * `input` from each document, so that value can be computed with pauses and spilled to disk.
+ * `input` from each document, so that value can be computed in time slices and spilled to disk.
  */
 export interface CompiledAccumulator {
   readonly input: Expression;

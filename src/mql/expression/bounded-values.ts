@@ -46,8 +46,8 @@ export class TopNByKey<Key> {
   }
 
   /**
-   * Works like add(), but pauses, for use with a large key. `compare` compares the new key with a
-   * stored key.
+   * Works like add(), but yields to the event loop, for use with a large key. `compare` compares
+   * the new key with a stored key.
    */
   *addInSteps(
     key: Key,

@@ -25,8 +25,9 @@ export function compileExpression(value: BsonValue, context: QueryContext): Expr
   const { work } = scope;
   const { nodes } = work;
   let hasFrames = false;
-  // Frames (see pauses.ts) slow evaluation down, so they are only added once an evaluation has to
-  // pause.
+  // Recompiles the expression so that its operators can be interrupted and resumed (see pauses.ts).
+  // That slows evaluation down, so it happens only once an evaluation has to yield to the event
+  // loop.
   const withFrames = (): void => {
     expression = new ExpressionScope({ query: context, compile, work, hasFrames: true }).compile(
       value,

@@ -69,7 +69,8 @@ export function countTimeUnits(
   const after = zone.offsetAt(end);
   const length = lengths[unit];
   if (length !== undefined) {
-    // A change of the UTC offset between the two times is not counted.
+    // Subtract any change of the UTC offset between the two times, so that it does not count as
+    // elapsed units.
     const moved = Math.floor((after - before) / length);
     return Math.floor((end + after) / length) - Math.floor((start + before) / length) - moved;
   }
@@ -84,7 +85,7 @@ export function countTimeUnits(
 function numberOfUnit(local: number, { unit, startOfWeek }: Omit<CalendarUnit, "zone">): number {
   const days = localTimeToEpochDays(local);
   if (unit === "day") return days;
-  // 1970-01-01 was a Thursday.
+  // Add 4, because day 0 (1970-01-01) was a Thursday.
   if (unit === "week") return Math.floor((days + 4 - startOfWeek) / 7);
   const { year, month } = epochDaysToDate(days);
   return Math.floor((year * 12 + month - 1) / (monthsPerUnit[unit] as number));

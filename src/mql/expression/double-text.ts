@@ -9,7 +9,8 @@ export function formatDouble(value: number): string {
   if (value === 0) return Object.is(value, -0) ? "-0" : "0";
   const [digits = "", power = ""] = value.toExponential().split("e");
   const exponent = Number(power);
-  // JavaScript writes plain numbers from 1e-6 to 1e21.
+  // String() suffices in this range, because JavaScript uses no exponent for numbers from 1e-6 to
+  // 1e21.
   if (exponent >= EXPONENT_MIN && exponent <= EXPONENT_MAX) return String(value);
   const sign = exponent < 0 ? "-" : "+";
   return `${digits}e${sign}${String(Math.abs(exponent)).padStart(2, "0")}`;

@@ -16,8 +16,8 @@ import { mqlError } from "../mql-error.ts";
 import { interruptIfOverBudget, isInterruptible, trackRetainedBytes } from "../pauses.ts";
 
 /**
- * The maximum number of loop iterations per document when evaluation cannot pause. They take about
- * a second.
+ * The maximum number of loop iterations per document when evaluation cannot yield to the event
+ * loop. They take about a second.
  */
 const ITERATIONS_MAX = 10_000_000;
 const COPIES_PER_ROUND = 64;
@@ -27,8 +27,8 @@ const COPIES_PER_ROUND = 64;
  */
 const ELEMENTS_MAX = 5_000_000;
 /**
- * An array of scalars may be larger than INTERMEDIATE_VALUE_BYTES_MAX: its elements are cheap to
- * walk through.
+ * The size limit for an array of scalars. It exceeds INTERMEDIATE_VALUE_BYTES_MAX, because such
+ * elements are cheap to iterate over.
  */
 const FLAT_BYTES_MAX = 4 * INTERMEDIATE_VALUE_BYTES_MAX;
 /**
@@ -39,7 +39,10 @@ const SLOT_BYTES = 16;
 const NESTED_BYTES = 100;
 const NESTED_FACTOR = 3;
 
-/** Counts the loop iterations of one expression, to enforce its limit and to trigger pauses. */
+/**
+ * Counts the loop iterations of one expression, to enforce its limit and to decide when to yield to
+ * the event loop.
+ */
 export class ExpressionBudget {
   /**
    * The number of operators, references and constants compiled so far. Slow operators count as
@@ -68,7 +71,10 @@ export class ExpressionBudget {
     this.#left = ITERATIONS_MAX;
   }
 
-  /** Counts iterations. The limit applies only if the expression has loops and cannot pause. */
+  /**
+   * Counts iterations. The limit applies only if the expression has loops and cannot yield to the
+   * event loop.
+   */
   count(rounds = 1): void {
     countWork(rounds);
     interruptIfOverBudget();

@@ -90,10 +90,10 @@ export class FieldReader {
     return values;
   }
 
-  /** Works like #inBytes(), but pauses. */
+  /** Works like #inBytes(), but yields to the event loop. */
   *#inLarge(bytes: Buffer, at: number, depth: number): Pausable<MaybeValue> {
     const found = findElement(bytes, at, this.#keys[depth] as Buffer);
-    // The search may have scanned many small fields.
+    // Count the skipped bytes as work, because findElement() may have scanned many small fields.
     countWork(((found?.at ?? bytes.length) - at) >> 6);
     if (found === undefined || !isLargeRaw(found)) return this.#inBytes(bytes, at, depth);
     if (depth === this.#names.length - 1) return yield* readInSteps(found);

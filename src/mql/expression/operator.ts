@@ -3,9 +3,9 @@
  * to implementations. The helpers check and evaluate the arguments, and pass their values to a
  * callback:
  *
- *   $abs: unary((value) => …)                   { $abs: "$a" } or { $abs: ["$a"] }
- *   $concat: variadic((values) => …)            { $concat: ["$a", "$b", "c"] }
- *   $trim: named({ required: ["input"], … })    { $trim: { input: "$a", chars: "x" } }
+ *   { $abs: "$a" } or { $abs: ["$a"] }       unaryOperator((value) => …)
+ *   { $concat: ["$a", "$b", "c"] }           variadicOperator((values) => …)
+ *   { $trim: { input: "$a", chars: "x" } }   namedArgsOperator({ required: ["input"], … })
  *
  * An operator that controls the evaluation of its arguments, such as a loop, implements `Operator`
  * directly.
@@ -34,7 +34,10 @@ export type OperatorTable = Readonly<Record<string, Operator>>;
 
 type Evaluate = (document: MqlDocument, variables: Variables | undefined) => MaybeValue;
 
-/** The work limit for folding one constant at compile time, when evaluation cannot pause. */
+/**
+ * The work limit for folding one constant at compile time, when evaluation cannot yield to the
+ * event loop.
+ */
 const FOLDING_WORK = 1_000;
 
 const noFields: ReadonlySet<string> = new Set();

@@ -47,8 +47,8 @@ export class ExpressionScope {
   }
 
   /**
-   * Wraps a compiled subexpression: it gets a frame if this scope uses frames, and is cached if it
-   * is constant.
+   * Wraps a compiled subexpression with withResumeFrame() if this scope is interruptible, and
+   * caches its value if it is constant.
    */
   operand(expression: Expression): Expression {
     if (expression.isImmediate === true) return expression;
@@ -90,8 +90,8 @@ export class ExpressionScope {
  */
 function once(evaluate: Expression["evaluate"]): Expression["evaluate"] {
   let known: { readonly value: MaybeValue } | undefined;
-  // The cached value still goes through a frame, because a resumed call must evaluate the same
-  // sequence of operands as before.
+  // The cached value still goes through withResumeFrame(), because a resumed call must evaluate the
+  // same sequence of operands as before.
   const remembered = withResumeFrame(() => known?.value);
   return (document, variables) => {
     if (known !== undefined) return remembered(document);

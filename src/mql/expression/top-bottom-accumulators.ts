@@ -46,7 +46,8 @@ export function compileTopOrBottom(
   const compare = isTop ? order.compare : (a: SortKey, b: SortKey) => order.compare(b, a) || -1;
   const tops = order.fields.map(({ path }) => path.split(".")[0] as string);
   const readsAll = expression.fields === undefined || tops.includes("$meta");
-  // The check runs in a frame, so that large keys are not compared again after each later pause.
+  // Checks whether a document would be kept. withResumeFrame() saves the result, so that large keys
+  // are not compared again after each later interruption.
   const takes = withResumeFrame((document: MqlDocument, chosen?: TopNByKey<SortKey>) => {
     return chosen?.wouldKeep(order.keyOf(document));
   });

@@ -23,7 +23,8 @@ import type { MaybeValue } from "./scope.ts";
 export interface ValueAccumulator {
   add(value: MaybeValue): void;
   /**
-   * Works like add(), but pauses in a large value. Accumulators that do not compare values omit it.
+   * Works like add(), but yields to the event loop while it processes a large value. Accumulators
+   * that do not compare values omit it.
    */
   addInSteps?(value: BsonValue): Pausable<void>;
   /**
@@ -43,7 +44,8 @@ export interface ValueAccumulator {
 }
 
 /**
- * Adds a small value immediately. For a large value, returns a generator that adds it with pauses.
+ * Adds a small value immediately. For a large value, returns a generator that adds it while
+ * yielding to the event loop.
  */
 export function addOrReturnSteps(
   accumulator: ValueAccumulator,

@@ -116,7 +116,10 @@ function numberTest(operator: CompareOperator, wanted: number): ValueTest {
   };
 }
 
-/** JavaScript's own comparisons are false for NaN, as MongoDB's are. */
+/**
+ * Returns a predicate that compares a number with `wanted`. It can use JavaScript's operators,
+ * which are false for NaN as in MongoDB.
+ */
 function numberHolds(operator: CompareOperator, wanted: number): (value: number) => boolean {
   if (Number.isNaN(wanted)) {
     return operator === "gt" || operator === "lt" ? () => false : Number.isNaN;
@@ -171,7 +174,8 @@ function collatedTest(
   compareText: StringComparator,
 ): ValueTest {
   const accepts = accepting[operator];
-  // The string is decoded inside the generator, so that decoding is not repeated after each pause.
+  // The string is decoded inside the generator, so that decoding is not repeated after each
+  // interruption.
   function* compareLong(bytes: Buffer, at: number): Pausable<number> {
     return yield* compareInSteps(textAt(bytes, at), text, compareText);
   }

@@ -20,7 +20,7 @@ import { toExactDouble } from "./compare-test.ts";
 import { rawValueComparator, isStringType, MISSING_TYPE, textAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 
-/** The cost, in work units, of adding a value to a large set. */
+/** The CPU cost, in `workMeter` units, of adding a value to a large set. */
 const VALUE_WORK = 4;
 
 /**
@@ -80,7 +80,10 @@ function* objectIdsTest(values: BsonArray): Pausable<ValueTest> {
   return (bytes, type, at) => ids.has(bytes.toString("hex", at, endOfValue(bytes, type, at)));
 }
 
-/** A Set treats NaN as equal to itself and -0 as equal to 0, as MongoDB does. */
+/**
+ * Collects the numeric values in a Set, which treats NaN as equal to itself and -0 as equal to 0,
+ * as MongoDB does.
+ */
 function numbersOf(values: BsonArray): Pausable<ReadonlySet<number>> {
   return setOf(values, (value) => (isNumeric(value) ? toExactDouble(value) : undefined));
 }
@@ -118,8 +121,8 @@ function* collatedTest(
   return (bytes, _type, at) => {
     const isShort = int32At(bytes, at) <= FOLD_PIECE_LENGTH;
     if (folded && isShort) return folded.has(fold(textAt(bytes, at)));
-    // Sorting comes first because it can pause, and the string would otherwise be decoded again
-    // after each pause.
+    // Sorting comes first because it can yield to the event loop, and the string would otherwise be
+    // decoded again after each interruption.
     const list = sorted();
     const text = textAt(bytes, at);
     return hasEqual(list, (each) => compareText(text, stringOrSymbolText(each)));
@@ -152,7 +155,8 @@ function* othersTest(
     const raw = { bytes, type, at, end: endOfValue(bytes, type, at) };
     const isScalar = type !== bsonTypes.document && type !== bsonTypes.array;
     if (isScalar || (hasAllKeys && !isLargeRaw(raw))) return keys.has(orderedKeyOfRaw(raw));
-    // A key needs the whole value, while a comparison ends at the first difference.
+    // Use a binary search instead of a key lookup, because building a key reads the whole value,
+    // while a comparison ends at the first difference.
     return hasEqual(sorted(), rawValueComparator(raw, compareText));
   };
 }

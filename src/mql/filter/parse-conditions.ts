@@ -246,7 +246,8 @@ function all({ path, value, parseElement }: Condition): FilterNode {
       throw operatorError("$all", "$all/$elemMatch has to be consistent");
     }
     if (each instanceof BsonRegex) return { kind: "regex", path, regex: each };
-    // MongoDB takes an unknown operator as a value here, and Parse Server relies on that.
+    // Reject only known operators inside $all. MongoDB treats an unknown operator as a plain value
+    // here, and Parse Server relies on that.
     const [first = ""] = isDocument(each) ? each.keys() : [];
     if (conditions.has(first)) throw operatorError("$all", "no $ expressions in $all");
     return compareNode(path, "eq", each);

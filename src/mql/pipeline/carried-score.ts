@@ -54,7 +54,7 @@ function untilLastUse(specs: Specs, meta: string): Specs {
     return name !== "$unionWith" && has(argument, (value) => isUse(value, meta));
   });
   const between = specs.slice(0, last + 1);
-  // A reference to the whole document would expose the temporary field.
+  // Check for references to the whole document, which would expose the temporary metadata field.
   const isShown = between.some(({ name, argument }) => name !== "$facet" && has(argument, isWhole));
   return isShown ? [] : between;
 }
@@ -64,7 +64,7 @@ function readingField({ name, argument }: StageSpec, meta: string): BsonValue {
   const entries = Array.from(argument, ([key, value]): [string, BsonValue] => {
     if (name === "$sort" && isUse(value, meta)) return [fieldOf(meta), -1];
     if (name === "$facet") return [key, carryingFacet(value, meta)];
-    // The pipeline of $lookup has metadata of its own.
+    // Leave the sub-pipeline of $lookup unchanged, because it has metadata of its own.
     return [key, name === "$lookup" && key === "pipeline" ? value : replaced(value, meta)];
   });
   if (name === "$project" && isInclusion(argument)) entries.push([fieldOf(meta), 1]);

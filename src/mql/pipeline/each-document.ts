@@ -4,7 +4,10 @@ import { tryWithoutPausing, computeInSlices, unfinished } from "../pauses.ts";
 import type { Steps } from "../steps.ts";
 import { shouldPauseAfter } from "./stage.ts";
 
-/** Maps documents with pauses. `change` may be interrupted and called again; see pauses.ts. */
+/**
+ * Maps documents while yielding to the event loop. `change` may be interrupted and called again;
+ * see pauses.ts.
+ */
 export function* mapDocuments<D extends MqlDocument, R>(
   documents: Steps<D>,
   change: (document: D) => R,

@@ -22,7 +22,10 @@ export class FieldSlots {
   #document: BsonDocument | undefined;
   #bytes: Buffer = Buffer.alloc(0);
 
-  /** A field's slot number is its index in `names`. */
+  /**
+   * `names` lists the fields to locate. Other methods identify a field by its index in this list,
+   * called `slot`.
+   */
   constructor(names: readonly string[]) {
     this.#names = names;
     this.#keys = names.map((name) => Buffer.from(name, "utf8"));
@@ -61,7 +64,10 @@ export class FieldSlots {
     }
   }
 
-  /** Returns the slot for a field name, or -1 if the field is not wanted or was already found. */
+  /**
+   * Returns the index of a field name among the wanted names, or -1 if the field is not wanted or
+   * was already found.
+   */
   #slotAt(bytes: Buffer, nameAt: number, nameEnd: number): number {
     const keys = this.#keys;
     for (let slot = 0; slot < keys.length; slot++) {
@@ -76,7 +82,8 @@ export class FieldSlots {
   }
 
   /**
-   * Returns the encoded value in a slot, or undefined if it is missing or the document is decoded.
+   * Returns the encoded value of the field with index `slot`, or undefined if it is missing or the
+   * document is decoded.
    */
   raw(slot: number): RawValue | undefined {
     const type = this.#types[slot] as number;

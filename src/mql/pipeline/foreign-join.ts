@@ -25,13 +25,16 @@ import { estimateDocumentMemory } from "./stage-memory.ts";
 import { isArrayIndex, joinFilter, joinValues, joinValuesInSteps } from "./join-values.ts";
 import { shouldPauseAfter } from "./stage.ts";
 
-/** The maximum number of values in one query. It is limited because query planning cannot pause. */
+/**
+ * The maximum number of values in one query. It is limited because query planning cannot yield to
+ * the event loop.
+ */
 const VALUES_MAX = 16_384;
-/** The cost, in work units, of building a value's key and later its index range. */
+/** The CPU cost, in `workMeter` units, of building a value's key and later its index range. */
 const VALUE_WORK = 32;
-/** The cost, in work units, of building a key and looking it up. */
+/** The CPU cost, in `workMeter` units, of building a key and looking it up. */
 const KEY_WORK = 8;
-/** The cost, in work units, of calling a filter. */
+/** The CPU cost, in `workMeter` units, of calling a filter. */
 const TEST_WORK = 4;
 
 /** Returns the foreign documents that match a filter. */

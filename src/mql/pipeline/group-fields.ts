@@ -24,7 +24,7 @@ interface GroupField {
   readonly rule: CompiledAccumulator;
   /** Whether the accumulator uses constant memory. */
   readonly isSmall: boolean;
-  /** The input's slot in FieldSlots, if the input is a plain top-level field. */
+  /** The input's field index in `FieldSlots`, if the input is a plain top-level field. */
   readonly slot: number | undefined;
 }
 
@@ -52,7 +52,7 @@ export class GroupFields {
   readonly #slotNames: string[];
   readonly #variables: Variables;
 
-  /** If `keyField` is given, it is assigned slot 0. */
+  /** If `keyField` is given, it gets field index 0 in `FieldSlots`. */
   constructor(spec: BsonDocument, context: StageContext, keyField?: string) {
     this.#slotNames = keyField === undefined ? [] : [keyField];
     this.#variables = variablesOf(context);
@@ -75,7 +75,7 @@ export class GroupFields {
     return slot < 0 ? this.#slotNames.push(field) - 1 : slot;
   }
 
-  /** Creates the field slots for one run of the stage. */
+  /** Creates the reader of top-level input fields for one run of the stage. */
   slots(): FieldSlots {
     return new FieldSlots(this.#slotNames);
   }
@@ -94,7 +94,8 @@ export class GroupFields {
    */
   readInputs(document: MqlDocument, { slots, values, into }: AccumulatorInputs): void {
     const fields = this.#fields;
-    // Large documents bypass the slots, because expressions can decode large values with pauses.
+    // Read the fields of a large document through expressions instead of `slots`, because
+    // expressions can yield to the event loop while they decode.
     const hasSlots = isDecoded(document) || document.length <= LARGE_VALUE_BYTES;
     for (let at = 0; at < fields.length; at++) {
       const { slot, rule, isSmall } = fields[at] as GroupField;
@@ -129,7 +130,7 @@ export class GroupFields {
     return false;
   }
 
-  /** Works like add(), but pauses in large inputs. */
+  /** Works like add(), but yields to the event loop while it processes large inputs. */
   *addInSteps(values: GroupAccumulators, inputs: readonly MaybeValue[]): Pausable<number> {
     let more = 0;
     for (const [at, accumulator] of values.entries()) {

@@ -17,13 +17,18 @@ import type { Pausable } from "../steps.ts";
 const JOINED_PARTS = 1_024;
 const PART_WORK = 6;
 
-/** A missing value has the key of null. */
+/**
+ * Returns a string that is the same for all equal values. A missing value has the same key as null.
+ */
 export function groupKey(value: BsonValue | undefined, collation?: Collation): string {
   if (value === undefined) return missingValueKey;
   return orderedKey(collation === undefined ? value : folded(value, collation));
 }
 
-/** Returns whether a value is so large that building its key or comparing it needs pauses. */
+/**
+ * Returns whether a value is so large that building its key or comparing it must yield to the event
+ * loop.
+ */
 export function isSlowToCompare(value: BsonValue): boolean {
   return typeof value === "string" ? value.length > FOLD_PIECE_LENGTH : isLargeValue(value);
 }

@@ -133,7 +133,10 @@ class Groups {
     return group;
   }
 
-  /** Adds the document that was read last. Returns steps that must run before the next one. */
+  /**
+   * Adds the document that was read last to its group. If a generator is returned, the caller must
+   * run it before reading the next document.
+   */
   add(): Pausable<void> | undefined {
     const { into: inputs } = this.#inputs;
     let group = this.#group;
@@ -168,7 +171,7 @@ class Groups {
 
   #isOverBudget(): boolean {
     const spilling = this.#spilling;
-    // A single group must be in memory at the end anyway.
+    // Never spill a single group to disk, because it must fit in memory at the end anyway.
     if (spilling === undefined || this.#groups.size === 1) return false;
     const more = this.#held.bytes - this.#keptBytes;
     if (more <= spilling.afterBytes * SCARCE_PART) return false;

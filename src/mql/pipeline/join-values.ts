@@ -19,7 +19,7 @@ export function joinValues(document: MqlDocument, [top = "", ...rest]: FieldPath
   return values;
 }
 
-/** Works like joinValues(), but decodes a large field with pauses. */
+/** Works like joinValues(), but decodes a large field while yielding to the event loop. */
 export function* joinValuesInSteps(document: MqlDocument, path: FieldPath): Pausable<BsonValue[]> {
   if (isDecoded(document) || document.length <= LARGE_VALUE_BYTES)
     return joinValues(document, path);

@@ -56,7 +56,9 @@ export interface PipelineMetadata {
   readonly stage: Stage;
 }
 
-/** The metadata that documents have after this first stage. */
+/**
+ * Returns the names of the $meta values that documents have if the pipeline begins with `first`.
+ */
 export function metadataNames(first: StageSpec | undefined): readonly string[] {
   if (first?.name === "$match" && hasTextSearch(first.argument)) return ["textScore"];
   return givenByStages.get(first?.name) ?? [];
@@ -120,7 +122,7 @@ function checkUses(specs: readonly StageSpec[], given: readonly string[]): void 
   for (const spec of specs) {
     const { name, argument } = spec;
     if (name === "$match") continue;
-    // The pipeline of $unionWith has metadata of its own.
+    // Skip $unionWith, because its sub-pipeline has metadata of its own.
     for (const used of name === "$unionWith" ? [] : usesOf(argument)) {
       const shown = shownNames.get(used);
       if (shown === undefined || available.includes(used)) continue;

@@ -84,7 +84,8 @@ export function createProjector(
     if (isDecoded(document)) return apply.toDocument(node, document);
     const bytes = document;
     if (bytes.length > LARGE_VALUE_BYTES && node.children.size > 0) {
-      // A large document is decoded first, because the paths that work on bytes cannot pause.
+      // A large document is decoded first, because the paths that work on bytes cannot yield to the
+      // event loop.
       const values = kind === "inclusion" ? fieldsNamed(bytes, names) : decodeInterruptibly(bytes);
       return apply.toDocument(node, values);
     }
@@ -207,7 +208,8 @@ class Application {
       values.set(name, value);
       isLarge ||= typeof value === "object" && isLargeValue(value);
     }
-    // With large values, the result stays decoded, so that it can later be encoded with pauses.
+    // With large values, the result stays decoded, so that it can later be encoded while yielding
+    // to the event loop.
     if (isLarge) return withFields(decodeInterruptibly(bytes), values);
     const elements = new ElementCursor(bytes);
     return buildBsonDocument((writer) => {

@@ -48,12 +48,13 @@ export type StageCompiler = (
   following?: readonly { readonly name: string; readonly argument: BsonValue }[],
 ) => Stage;
 
-/** The maximum number of documents that a stage processes between pauses. */
+/** The maximum number of documents that a stage processes between two yields to the event loop. */
 export const DOCUMENTS_PER_SLICE = 256;
 
 /**
- * Counts the work for one document, and returns true if the stage must yield a pause. Every stage
- * that creates or drops documents calls this, so the work of later stages is checked too.
+ * Counts the work for one document, and returns true if the stage must yield to the event loop.
+ * Every stage that creates or drops documents calls this, so the work of later stages is checked
+ * too.
  */
 export function shouldPauseAfter(document: MqlDocument): boolean {
   countWork(

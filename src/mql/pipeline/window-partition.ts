@@ -1,6 +1,6 @@
 /**
- * Buffers one partition of $setWindowFields. The documents go to a spool, which can spill to disk.
- * Only the inputs of the window functions must stay in memory, as one column per input.
+ * Buffers one partition of $setWindowFields. The documents go to a `Spool`, which can spill to
+ * disk. Only the inputs of the window functions must stay in memory, as one column per input.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";

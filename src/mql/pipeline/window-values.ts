@@ -21,7 +21,7 @@ export interface WindowAccumulator {
  * more accurately.
  */
 const LONG_WINDOW = 64;
-/** The cost, in work units, of adding a value to a window or removing it. */
+/** The CPU cost, in `workMeter` units, of adding a value to a window or removing it. */
 const VALUE_WORK = 4;
 
 export function* accumulateWindows(

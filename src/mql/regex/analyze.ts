@@ -41,7 +41,7 @@ function measure(node: PatternNode): Lengths {
   }
   const [min, max] = all.reduce((a, b) => [a[0] + b[0], a[1] + b[1]], [0, 0]);
   if (node.kind !== "repeat") return [min, max];
-  // Infinity times 0 is 0 here.
+  // `|| 0` turns the NaN that results from Infinity * 0 into 0.
   return [min * node.min || 0, max * node.max || 0];
 }
 

@@ -27,7 +27,10 @@ const STEPS_MAX = 40_000_000;
 const FRAMES_MAX = 2_000_000;
 /** Scanning this many bytes in a tight loop counts as one step. */
 const BYTES_PER_STEP = 4;
-/** The maximum number of bytes that a tight loop scans between pause checks. */
+/**
+ * The maximum number of bytes that a tight loop scans between two checks of whether to yield to the
+ * event loop.
+ */
 const SCAN_BYTES = 16_384;
 
 const FRAME = 3;
@@ -258,7 +261,10 @@ export class Backtracker {
     body.least = this.#position;
   }
 
-  /** Takes characters until the run ends, needs the result of its guard, or should pause. */
+  /**
+   * Takes characters until the run ends, needs the result of its guard, or should yield to the
+   * event loop.
+   */
   #run(run: Instruction, pc: number): number {
     const subject = this.#subject;
     const body = this.#body;
@@ -394,7 +400,10 @@ export class Backtracker {
     return this.#body.pc + 1;
   }
 
-  /** Tries a look-behind up to `count` characters earlier. An attempt that is too short fails. */
+  /**
+   * Moves the start of a lookbehind attempt back by up to `count` characters, and returns the next
+   * instruction. The lookbehind finds no match if the subject begins too late.
+   */
   #stepBack(count: number): number {
     const subject = this.#subject;
     const body = this.#body;

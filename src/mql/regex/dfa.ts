@@ -19,7 +19,10 @@ import type { RegexSubject } from "./subject.ts";
  */
 export const AUTOMATON_STEPS_MAX = 200_000_000;
 
-/** The number of bytes scanned between two pauses, and the number that counts as one work unit. */
+/**
+ * The number of bytes scanned between two yields to the event loop, and the number that counts as
+ * one work unit.
+ */
 const SLICE_BYTES = 65_536;
 const BYTES_PER_WORK = 8;
 
@@ -91,7 +94,8 @@ export class Dfa {
       countWork((this.#reached - at) / BYTES_PER_WORK);
       at = this.#reached;
       if (at >= end || state < START) break;
-      // Other searches use the automaton meanwhile, and may renumber its states.
+      // Keep the state object instead of its number across the yield, because other searches may
+      // use the automaton meanwhile and renumber its states.
       const paused = this.#states[state - START] as State;
       yield subject.endSlice();
       if (this.#states.length >= STATES_MAX) this.#reset();

@@ -9,7 +9,7 @@ import type { CharSet } from "./char-set.ts";
 import type { Assertion } from "./syntax.ts";
 
 const REPLACEMENT = 0xfffd;
-/** The number of steps between pauses, which take about a millisecond. */
+/** The number of steps between two yields to the event loop, which take about a millisecond. */
 const SLICE_STEPS = 32_768;
 const STEPS_PER_WORK = 4;
 
@@ -52,7 +52,7 @@ export class RegexSubject {
   width = 1;
   /** The total number of steps of all searches in this subject. */
   steps = 0;
-  /** The number of steps at which a search should pause. */
+  /** The number of steps at which a search should yield to the event loop. */
   sliceEnd = SLICE_STEPS;
 
   constructor(bytes: Buffer, start = 0, end = bytes.length) {

@@ -31,7 +31,7 @@ const RUN_ENTRIES = 4_096;
 const RUN_BYTES_MAX = 4 * 1024 * 1024;
 /** The memory overhead of an entry, excluding its key and its document. */
 const ENTRY_BYTES = 48;
-/** The cost, in work units, of the comparisons for one entry of a run. */
+/** The CPU cost, in `workMeter` units, of the comparisons for one entry of a run. */
 const ENTRY_WORK = 12;
 
 export interface SortEntry<K> {
@@ -129,7 +129,8 @@ export class ExternalSort<K> {
    */
   #mergeEnd(from: number): number {
     const runs = this.#runs;
-    // Without a disk all blocks are in memory anyway.
+    // If the sort cannot spill to disk, merge all runs at once, because all blocks are in memory
+    // anyway.
     if (spillSettingsOf(this.#memory) === undefined) return runs.length;
     let bytes = 0;
     for (let at = from; at < runs.length; at++) {

@@ -12,7 +12,10 @@ export interface KeyOrder<K> {
   /** Serializes a key to a string with one byte per character. */
   encode(key: K): string;
   decode(text: string): K;
-  /** Versions of encode() and decode() that pause. They return undefined for a small key. */
+  /**
+   * Versions of encode() and decode() that yield to the event loop. They return undefined for a
+   * small key.
+   */
   encodeLarge?(key: K): Pausable<string> | undefined;
   decodeLarge?(text: string): Pausable<K> | undefined;
   /** Estimates the memory use of a key. */

@@ -75,7 +75,8 @@ export class RunStore {
   #spilled(block: Buffer): Block | undefined {
     const spilling = spillSettingsOf(this.#memory);
     if (spilling === undefined || this.#diskFull !== undefined) return undefined;
-    // The other half of the budget is for the records that are being sorted or merged.
+    // Keep blocks in memory up to half of the budget. The other half is for the records that are
+    // being sorted or merged.
     const hasRoom = this.#bytes + block.length <= spilling.afterBytes / 2;
     if (hasRoom && !spilling.isMemoryScarce()) return undefined;
     try {
@@ -83,7 +84,7 @@ export class RunStore {
       return { position: this.#file.append(block), length: block.length };
     } catch (error) {
       if (!isCronosError(error, "DISK_FULL")) throw error;
-      // The rest may still fit into memory.
+      // Stop spilling instead of failing, because the remaining blocks may still fit in memory.
       this.#diskFull = error;
       return undefined;
     }

@@ -125,7 +125,8 @@ export class PatchedDocument {
     if (this.#starts !== undefined) {
       const start = this.#starts.get(key);
       if (start === undefined) return undefined;
-      // Elements skips a 4-byte length prefix, so it is positioned 4 bytes before the element.
+      // Start the cursor 4 bytes before the element, because ElementCursor skips a document's
+      // 4-byte length prefix.
       const found = new ElementCursor(this.#bytes, start - 4);
       found.next();
       return found;

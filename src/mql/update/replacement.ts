@@ -20,7 +20,8 @@ export function compileReplacement(fields: BsonDocument, context: UpdateContext)
   checkNesting({ bytes: wanted, type: bsonTypes.document, at: 0, end: wanted.length }, 0);
   return {
     apply: (document) => {
-      // Names that start with "$" are checked only here, because an upsert may insert them.
+      // Reject names that start with "$" only when a document is replaced, because an upsert may
+      // insert them.
       checkTopLevelNames([...fields.keys()]);
       const replaced = withIdOf(document, wanted);
       return replaced.equals(document) ? undefined : { document: replaced, description: undefined };

@@ -22,7 +22,9 @@ export interface ChangedDocument {
 }
 
 export interface Update {
-  /** Whether the update is a pipeline, in which case apply() may need to pause. */
+  /**
+   * Whether the update is a pipeline, in which case apply() may need to yield to the event loop.
+   */
   readonly hasExpressions?: boolean;
   /** Returns the updated document, or undefined if nothing changes. */
   readonly apply: (document: Buffer) => ChangedDocument | undefined;

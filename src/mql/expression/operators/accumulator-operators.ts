@@ -48,7 +48,7 @@ function compilePercentile(argument: BsonValue, { name, scope }: OperatorCall): 
   });
 }
 
-/** Lists up to this length are accumulated in a plain loop that cannot pause. */
+/** Lists up to this length are accumulated in a plain loop that cannot yield to the event loop. */
 const SHORT_LENGTH = 64;
 
 function accumulated(accumulator: ValueAccumulator, elements: readonly MaybeValue[]): MaybeValue {

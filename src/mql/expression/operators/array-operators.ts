@@ -19,7 +19,7 @@ import type { MaybeValue } from "../scope.ts";
 import { int32Of } from "../integer-argument.ts";
 import { checkElementCount } from "../expression-limits.ts";
 
-/** Arrays up to this length are searched in a plain loop that cannot pause. */
+/** Arrays up to this length are searched in a plain loop that cannot yield to the event loop. */
 const SHORT_LENGTH = 64;
 /** The estimated memory use of a document with two fields. */
 const ENTRY_BYTES = 200;
@@ -129,7 +129,8 @@ export function concatArrays(
   }
   checkElementCount(length, name);
   scope.work.countCopies(length);
-  // concat() is many times faster than flat(), but the number of its arguments is limited.
+  // Use concat() for a few arrays, because it is many times faster, and flat() for many, because
+  // the number of arguments of a call is limited.
   const arrays = values as BsonArray[];
   return arrays.length > SHORT_LENGTH ? arrays.flat() : ([] as BsonValue[]).concat(...arrays);
 }

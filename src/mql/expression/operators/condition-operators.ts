@@ -182,8 +182,8 @@ function compileLet(argument: BsonValue, call: OperatorCall): Expression {
   const values = [...vars].map(([name, value]) => {
     checkNewVariable(name);
     const own = call.scope.compile(value);
-    // The size check is wrapped as an operand, so that it is not repeated after each pause in the
-    // `in` expression.
+    // The size check is wrapped as an operand, so that it is not repeated after each interruption
+    // in the `in` expression.
     const checked = call.scope.operand({
       isConstant: false,
       fields: own.fields,

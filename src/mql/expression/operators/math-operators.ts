@@ -72,7 +72,10 @@ const ten: FiniteDecimal = { kind: "finite", isNegative: false, coefficient: 10n
 
 /** The cost of one decimal function, measured in loop iterations. */
 const DECIMAL_ROUNDS = 1000;
-/** Angles as large as this need many digits of pi. */
+/**
+ * The magnitude from which a decimal angle is expensive to compute with, because it needs many
+ * digits of pi.
+ */
 const LARGE_ANGLE = 1e30;
 
 type Check = (value: number, name: string) => void;

@@ -16,7 +16,9 @@ import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
 import { checkElementCount } from "../expression-limits.ts";
 
-/** The cost, in work units, of starting a search and building the document for its match. */
+/**
+ * The CPU cost, in `workMeter` units, of starting a search and building the document for its match.
+ */
 const MATCH_WORK = 16;
 
 export const regexOperators: OperatorTable = {

@@ -50,7 +50,7 @@ interface Member {
 
 type ValueSet = LargeMap<Member>;
 
-/** The cost, in work units, of building a key and looking it up. */
+/** The CPU cost, in `workMeter` units, of building a key and looking it up. */
 const MEMBER_WORK = 8;
 /** The estimated memory use of a set member, excluding the characters of its key. */
 const MEMBER_BYTES = 100;

@@ -51,7 +51,10 @@ export const stringOperators: OperatorTable = {
   $replaceAll: replacing((text, find, by) => finishInterruptibly(replacedAll(text, find, by))),
 };
 
-/** The number of characters that are processed between pause checks. */
+/**
+ * The number of characters that are processed between two checks of whether to yield to the event
+ * loop.
+ */
 const PIECE_LENGTH = 8_192;
 /** The estimated memory use of a short string in an array. */
 const PART_BYTES = 40;

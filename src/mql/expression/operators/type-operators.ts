@@ -129,7 +129,7 @@ function targetOf(to: MaybeValue, format: MaybeValue, byteOrder: MaybeValue): Co
 
 function typeNumber(type: MaybeValue): number {
   if (typeof type === "string") {
-    // "missing" is a type to which nothing can be converted.
+    // Accept "missing" as a type name, with code 0, although nothing can be converted to it.
     const known = type === "missing" ? 0 : bsonTypeByName(type);
     if (known === undefined) throw mqlError("BadValue", `Unknown type name: ${type}`);
     return known;

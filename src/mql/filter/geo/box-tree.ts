@@ -28,8 +28,8 @@ export interface SearchRegion {
 }
 
 /**
- * Returns how far an arc can deviate from its chord, plus MARGIN. The deviation is greatest at the
- * midpoint.
+ * Returns how far an arc can deviate from its chord, plus BOX_MARGIN. The deviation is greatest at
+ * the midpoint.
  */
 export function arcBulge(squaredChord: number): number {
   return BOX_MARGIN + 1 - Math.sqrt(Math.max(0, 1 - squaredChord / 4));
@@ -94,7 +94,7 @@ export class BoxTree {
     return this.#boxes[(node - 1) * SIDES + side] as number;
   }
 
-  /** Returns whether `test` passes for any leaf whose box intersects the probe. */
+  /** Returns whether `test` passes for any leaf whose box intersects the region `probe`. */
   some(probe: SearchRegion, test: (leaf: number) => boolean, node = 1): boolean {
     if (!this.#meets(node, probe)) return false;
     if (node >= this.#leaves) return test(node - this.#leaves);

@@ -65,7 +65,7 @@ export interface CoveredRegion {
   readonly overlap: (cell: CellId) => CellOverlap;
 }
 
-/** The cost, in work units, of creating one cell and its bounds in the S2 package. */
+/** The CPU cost, in `workMeter` units, of creating one cell and its bounds in the S2 package. */
 const CELL_WORK = 200;
 
 export function coverRegion(

@@ -2,8 +2,9 @@
  * The rules that MongoDB has for well-formed GeoJSON in queries and in 2dsphere indexes: no empty
  * or nested collections, no ring that crosses or touches itself, and holes inside their shell.
  *
- * Validation runs while a filter is compiled or a document is written, where nothing can pause. Its
- * work is linear unless very many edges have overlapping boxes, and a budget ends that case.
+ * Validation runs while a filter is compiled or a document is written, where nothing can yield to
+ * the event loop. Its work is linear unless very many edges have overlapping boxes, and a budget
+ * ends that case.
  */
 import { workMeter } from "../../../base/work-meter.ts";
 import { isDocument } from "../../../bson/types.ts";

@@ -1,4 +1,7 @@
-/** Limits the shapes of a query before they are parsed and validated, which cannot pause. */
+/**
+ * Limits the shapes of a query before they are parsed and validated, which cannot yield to the
+ * event loop.
+ */
 import { isDocumentOrArray } from "../../../bson/compare.ts";
 import { isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";

@@ -60,7 +60,10 @@ function queryGeometry(value: BsonValue): Geometry {
   throw geoError(`$geometry must be an object: ${showGeoValue(value)}`);
 }
 
-/** Wraps a predicate that can pause as a value test. Only documents and arrays can match. */
+/**
+ * Turns a generator predicate, which can yield to the event loop, into a `ValueTest`. Only
+ * documents and arrays can match.
+ */
 export function locationTest(holds: (value: GeoValue) => Pausable<boolean>): ValueTest {
   return (bytes, type, at) => {
     if (type !== bsonTypes.document && type !== bsonTypes.array) return false;

@@ -1,6 +1,6 @@
 /**
  * Gives access to values that may be locations. Large documents and arrays stay encoded, because
- * decoding would allocate an array for each vertex and could not pause.
+ * decoding would allocate an array for each vertex and could not yield to the event loop.
  */
 import { countWork } from "../../../base/work-meter.ts";
 import { ElementCursor, endOfValue, readValue } from "../../../bson/read.ts";

@@ -1,6 +1,7 @@
 /**
- * Pauses and limits for work on shapes. Comparing one point or arc with a shape is an ordinary
- * function; loops over the points or arcs of a shape are generators.
+ * Limits computations on geo shapes, and lets them yield to the event loop. Comparing one point or
+ * arc with a shape is an ordinary function; loops over the points or arcs of a shape are
+ * generators.
  */
 import { workMeter } from "../../../base/work-meter.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -14,7 +15,10 @@ import {
 import type { Pausable } from "../../steps.ts";
 
 const SLICE_WORK = 4_096;
-/** The work limit for a geo condition that cannot pause. Expressions have the same limit. */
+/**
+ * The work limit for a geo condition that cannot yield to the event loop. Expressions have the same
+ * limit.
+ */
 const UNPAUSED_WORK_MAX = 10_000_000;
 
 let sliceEnd = 0;
@@ -54,8 +58,8 @@ export function* everyInSteps<T>(
 }
 
 /**
- * Runs a generator to completion, for callers that cannot pause. The work must be linear in the
- * size of the input.
+ * Runs a generator to completion, for callers that cannot yield to the event loop. The work must be
+ * linear in the size of the input.
  */
 export function runWithoutPauses<T>(steps: Pausable<T>): T {
   for (;;) {

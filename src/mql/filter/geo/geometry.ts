@@ -16,7 +16,7 @@ import { pointFromLngLat } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
 const POINT_WORK = 4;
-/** The cost, in work units, of creating an error with its message and stack trace. */
+/** The CPU cost, in `workMeter` units, of creating an error with its message and stack trace. */
 const ERROR_WORK = 400;
 
 /** The points, lines and polygons on the sphere that make up a value. */

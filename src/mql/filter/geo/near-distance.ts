@@ -76,7 +76,10 @@ export function* distanceTo(value: GeoValue, origin: DistanceOrigin): Pausable<n
   return geometry && origin.unit * (yield* angleToGeometry(geometry, origin.center));
 }
 
-/** The limits are in the argument with $geometry, and otherwise beside the operator. */
+/**
+ * Returns the document that has $minDistance and $maxDistance: the operator's argument if it uses
+ * $geometry, and otherwise `conditions`.
+ */
 function limitsOf(conditions: BsonDocument, argument: BsonValue): BsonDocument {
   const beside = new Map([...conditions].slice(1));
   if (!isDocument(argument) || !argument.has("$geometry")) return checked(beside);

@@ -12,9 +12,12 @@ import { parseCoordinates, pointFromCoordinates, geoError } from "./coordinates.
 import type { Coordinates } from "./coordinates.ts";
 import { Ring } from "./ring.ts";
 
-/** The number of vertices that are processed between pause checks. */
+/**
+ * The number of vertices that are processed between two checks of whether to yield to the event
+ * loop.
+ */
 const BATCH = 1_024;
-/** The cost, in work units, of allocating the arrays of a path. */
+/** The CPU cost, in `workMeter` units, of allocating the arrays of a path. */
 const PATH_WORK = 30;
 
 export function* parseLineString(value: GeoValue): Pausable<Polyline> {

@@ -18,8 +18,8 @@ import type { Arc, Point3 } from "./sphere.ts";
 
 const LEAF_ARCS = 8;
 /**
- * The costs, in work units, of testing a leaf's vertices against a plane, and of an exact test of
- * two arcs.
+ * The costs, in `workMeter` units, of testing a leaf's vertices against a plane, and of an exact
+ * test of two arcs.
  */
 const SIDES_WORK = 1;
 const TEST_WORK = 4;
@@ -92,7 +92,7 @@ export class Polyline {
     return widenBox(box, arcBulge(squaredChord));
   }
 
-  /** Returns whether `test` passes for any arc that may intersect the probe. */
+  /** Returns whether `test` passes for any arc that may intersect the region `probe`. */
   some(probe: SearchRegion, test: (arc: Arc) => boolean): boolean {
     const { box, normal } = probe;
     const margin = normal === undefined ? 0 : BOX_MARGIN * vectorLength(normal);
@@ -133,7 +133,7 @@ export class Polyline {
   }
 
   #crossesLeaf(own: number, other: Polyline, leaf: number): boolean {
-    // Adjacent arcs share a vertex, so they cannot cross.
+    // Within one path, skip adjacent arcs, which share a vertex and so cannot cross.
     const first = Math.max(leaf * LEAF_ARCS, other === this ? own + 2 : 0);
     const end = other.#lastVertexOf(leaf);
     if (first >= end) return false;

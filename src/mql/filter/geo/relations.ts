@@ -39,11 +39,12 @@ function isInAny(point: Point3, polygons: readonly Polygon[]): boolean | Pausabl
   return someInSteps(near, (polygon) => polygon.contains(point));
 }
 
-/** A path is inside if it begins there and does not leave through an edge. */
+/** Returns whether a path lies inside a polygon: it must begin inside and never leave. */
 function* isPathInPolygon(path: Polyline, polygon: Polygon): Pausable<boolean> {
   if (!polygon.contains(path.point(0))) return false;
   if (!(yield* someInSteps(path.arcs(), (arc) => polygon.someEdge(arc, arcsTouch)))) return true;
-  // The path may leave through a vertex of the polygon without crossing an edge.
+  // The path touches the boundary, so also test all its points: it may leave through a vertex of
+  // the polygon without crossing an edge.
   return (
     (yield* everyInSteps(path.points(), (point) => polygon.contains(point))) &&
     !(yield* someInSteps(path.arcs(), (arc) => polygon.someEdge(arc, arcsCrossStrictly)))
@@ -53,7 +54,8 @@ function* isPathInPolygon(path: Polyline, polygon: Polygon): Pausable<boolean> {
 function* isPolygonInPolygon(inner: Polygon, outer: Polygon): Pausable<boolean> {
   if (inner.isOutside && !outer.isOutside) return false;
   if (!(yield* isPathInPolygon(inner.shell, outer))) return false;
-  // A hole or other excluded area of the outer polygon may lie within the inner polygon.
+  // Also check that no hole or other excluded area of the outer polygon lies within the inner
+  // polygon.
   const holes = outer.holes.near({ box: inner.box, normal: undefined });
   return yield* everyInSteps(outer.isOutside ? [outer.shell, ...holes] : holes, (ring) => {
     return everyInSteps(ring.points(), (point) => !inner.contains(point) || inner.hasOnEdge(point));

@@ -42,7 +42,10 @@ export class Ring extends Polyline {
     return area > 0;
   }
 
-  /** Points on the ring may be either inside or outside. */
+  /**
+   * Returns whether the point is inside the ring. For a point exactly on the ring, either result is
+   * possible.
+   */
   encloses(point: Point3): boolean {
     if (!boxesOverlap(this.box, searchRegionAround(point).box)) return false;
     let crossings = 0;

@@ -6,7 +6,10 @@ import { countWork } from "../../../base/work-meter.ts";
 import { BoxTree } from "./box-tree.ts";
 import type { BoundingBox, SearchRegion } from "./box-tree.ts";
 
-/** A sort key is a position on the Z-order curve and an index, within the 53 bits of a double. */
+/**
+ * The bits per axis of a position on the Z-order curve. The position and a shape's index form a
+ * sort key, which must fit in the 53 bits of a double.
+ */
 const AXIS_BITS = 10;
 const INDEXES = 2 ** 23;
 const SORT_WORK = 6;
@@ -30,12 +33,12 @@ export class ShapeSet<T extends { readonly box: BoundingBox }> {
     countWork(SORT_WORK * all.length);
   }
 
-  /** Returns whether `test` passes for any shape whose box intersects the probe. */
+  /** Returns whether `test` passes for any shape whose box intersects the region `probe`. */
   some(probe: SearchRegion, test: (shape: T) => boolean): boolean {
     return this.#tree.some(probe, (at) => test(this.#sorted[at] as T));
   }
 
-  /** Returns the shapes whose boxes intersect the probe. */
+  /** Returns the shapes whose boxes intersect the region `probe`. */
   near(probe: SearchRegion): readonly T[] {
     const found: T[] = [];
     this.some(probe, (shape) => {

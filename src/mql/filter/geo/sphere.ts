@@ -84,7 +84,10 @@ export function isOnArc(point: Point3, arc: Arc): boolean {
   return angleToArc(point, arc) < ANGLE_EPSILON;
 }
 
-/** Whether two arcs cross; an end that lies on the other arc counts on one side only. */
+/**
+ * Returns whether two arcs cross. An endpoint exactly on the other arc is treated as lying on the
+ * side to which that arc's normal points.
+ */
 export function arcsCross(a: Arc, b: Arc): boolean {
   const planeOfA = normalOf(a);
   const planeOfB = normalOf(b);

@@ -86,7 +86,7 @@ export class TermExtractor {
   private constructor(language: string, sensitivity: TextSensitivity) {
     this.#sensitivity = sensitivity;
     this.#isTurkish = language === "turkish";
-    // Only English words contain apostrophes.
+    // Treat an apostrophe as part of a word only in English.
     this.#words = new RegExp(`[${inWord}${language === "english" ? "'" : ""}]+`, "gv");
     this.#stopWords = new Set(stopWords[language]?.trim().split(/\s+/));
     this.#stem = stemmers[language]?.();

@@ -107,8 +107,8 @@ function* facetted(
 }
 
 /**
- * Runs a pipeline whose input arrives in batches. When a batch is used up, the input yields a
- * pause, which returns control to $facet.
+ * Runs a pipeline whose input arrives in batches. When a batch is used up, the input yields
+ * undefined, which returns control to $facet.
  */
 class FacetRun {
   readonly #steps: Iterator<MqlDocument | undefined>;
@@ -160,7 +160,10 @@ class FacetRun {
     return this.#results;
   }
 
-  /** Collects results and forwards pauses until the pipeline ends or `isEnough` returns true. */
+  /**
+   * Collects results until the pipeline ends or `isEnough` returns true, yielding whenever the
+   * pipeline yields undefined.
+   */
   *#run(isEnough: () => boolean): Pausable<void> {
     while (!this.#isDone && !isEnough()) {
       const { done, value } = this.#steps.next();

@@ -199,7 +199,8 @@ function nearestFinder(key: string | undefined, conditions: BsonDocument): Near[
     return (document) => findNearestLocation(firstLocations(decodeInterruptibly(document)), near);
   }
   const find = nearestLocationFinder(key, near);
-  // The function is called again after each pause, and must not encode the document each time.
+  // Cache the encoded documents, because the function below is called again after each
+  // interruption.
   const encoded = new WeakMap<BsonDocument, Buffer>();
   return (document) => {
     if (!isDecoded(document)) return find(document);
@@ -222,7 +223,7 @@ function* withDistances(
     const place =
       own.place instanceof EncodedGeoValue ? yield* readInSteps(own.place.raw) : own.place;
     // The document is decoded first, because adding a large location to BSON would encode it
-    // without pausing.
+    // without yielding to the event loop.
     const isLarge = placeField !== undefined && isLargeValue(place);
     const target = isLarge ? yield* decodeInSteps(document) : document;
     variables.set("meta.geoNearDistance", distance).set("meta.geoNearPoint", place);

@@ -130,7 +130,10 @@ function* reached(
   }
 }
 
-/** The maximum number of values in one query. It is limited because query planning cannot pause. */
+/**
+ * The maximum number of values in one query. It is limited because query planning cannot yield to
+ * the event loop.
+ */
 const QUERY_VALUES_MAX = 4_096;
 const VALUE_WORK = 16;
 /** The estimated memory use of a map entry, including the header of its key string. */

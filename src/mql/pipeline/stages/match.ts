@@ -30,7 +30,7 @@ export function compileMatch(argument: BsonValue, context: StageContext): Stage 
 
 /**
  * Yields the matching documents. Rejected documents also count as work, so a selective filter still
- * pauses.
+ * yields to the event loop.
  */
 export function* filterDocuments<D extends MqlDocument>(
   documents: Steps<D>,
