@@ -176,7 +176,8 @@ class PipelineRun {
 
   *documents(view: ReadView): Steps<Buffer> {
     const { pipeline, bucket } = this.#options;
-    // The view may be newer than the compiled pipeline, so the bucket's indexes may have changed.
+    // Reload the bucket's definition, because its indexes may have changed since the pipeline was
+    // compiled.
     if (bucket !== undefined) {
       const { catalog } = this.#parts.buckets;
       this.#bucket = catalog.reload(view, bucket);
@@ -209,7 +210,7 @@ class PipelineRun {
       searchVectors: ({ database = own, collection: name }, query) => {
         const namespace = this.#namespaceOf(view, database);
         const source = namespace && this.#localSource(view, namespace, name);
-        // A view has no indexes.
+        // Search no bucket if the source is a MongoDB view, because a view has no vector indexes.
         const bucket = source?.pipeline === undefined ? source?.bucket : undefined;
         return vectorResults(view, query, { bucket, environment: this.#options.environment });
       },

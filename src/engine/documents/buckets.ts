@@ -53,7 +53,10 @@ export interface BucketsParts {
 }
 
 export class Buckets {
-  /** The number of this shard. Only shard 0 creates buckets; the others have copies. */
+  /**
+   * The number of this shard. Only shard 0 creates buckets; the others have copies of their
+   * definitions.
+   */
   shard = 0;
   /** The router to the other shards, or undefined if this is the only shard. */
   router: DocumentRouter | undefined;
@@ -221,8 +224,8 @@ export class Buckets {
     const unwatched = new UnwatchedWrites();
     const isKept = changes.storesChangesOf(tx, place, unwatched);
     const note = (written: WrittenDocument): void => {
-      // A write that changes the shard key waits for the document's lock here, because its
-      // transaction could not.
+      // Check the document's lock. A write that changes the shard key waits for the lock here,
+      // because the transaction that performs the key change cannot wait.
       this.locks.onWritten(tx, bucket, written);
       if (bucket.placement !== undefined) this.#checkOwner(bucket, written, keyChange);
       if (isScattered && written.kind === "delete") deleted.push(rowOfChange(bucket, written));
@@ -257,11 +260,15 @@ export class Buckets {
     return result;
   }
 
-  /** Takes over changes that the transaction has made on another shard. */
+  /**
+   * Makes this shard responsible for reporting, to change feeds, the changes that the transaction
+   * made on another shard.
+   */
   adoptChanges(tx: Transaction, target: WriteTarget, changed: readonly WrittenDocument[]): void {
     withConflictChecks(tx, () => {
       for (const row of changed.map((change) => rowOfChange(target.bucket, change))) {
-        // The next writer of the _id must wait for this shard, even if the insert here fails.
+        // Write a delete for the absent row, so that the next writer of this _id waits for this
+        // shard even if the insert here fails.
         if (tx.get(row) === undefined) tx.delete(row);
       }
       this.#addUncommitted(tx, target, changed);
@@ -302,7 +309,8 @@ export class Buckets {
 
   #storedChange(place: ChangedBucket, written: WrittenDocument): StoredChange {
     const change = { ...place, ...changeOf(written) };
-    // Storing the deleted document in the change log would use the space that the delete frees.
+    // Omit the deleted document from the change if `isBrief` is set, or if the disk is full, where
+    // storing it would use the space that the delete frees.
     const isShort = change.kind === "delete" && (written.isBrief || this.#parts.isDiskFull());
     return isShort ? { ...change, before: undefined } : change;
   }

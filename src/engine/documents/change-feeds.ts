@@ -105,8 +105,8 @@ export class BucketFeed implements ChangeFeed {
   /** The number of the next change to read. */
   #next: number;
   /**
-   * The first retained change of the watched scope when the feed was opened. If the log later
-   * reports a higher number, retention has lapsed in between.
+   * The change number at which the scope's stored history began when the feed was opened. If the
+   * change log later reports a higher number, changes were lost in between.
    */
   readonly #since: number;
   #token: string;
@@ -141,7 +141,8 @@ export class BucketFeed implements ChangeFeed {
     const newest = nextChangeNumber(tip);
     this.#since = kept.since;
     this.#next = resumed ?? (from === undefined ? (first ?? newest) : changeNumberAt(tip, from));
-    // A token ahead of the newest change is from another database, or from before a restore.
+    // Reject a start position outside the stored history. A token ahead of the newest change is
+    // from another database, or from before a restore.
     const isLost =
       resumed === undefined
         ? from !== undefined && from < kept.from
@@ -286,7 +287,7 @@ function definitionOf({ settings, indexes }: Bucket): ChangedDefinition {
 }
 
 function historyLost(): Error {
-  // The first sentence is MongoDB's, which some clients look for.
+  // Begin the message with MongoDB's exact sentence, which some clients look for.
   const text =
     "Resume of change stream was not possible, as the resume point may no longer be in the " +
     "oplog. The changes since then were not kept: open a new stream, then read the data again";

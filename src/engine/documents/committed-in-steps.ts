@@ -23,7 +23,10 @@ export async function finishSteppedWrite<T>(
   }
 }
 
-/** The note is appended to the error message, because clients match on the message's beginning. */
+/**
+ * The suffix for the error message of a partly applied write. It is a suffix because clients match
+ * on the message's beginning.
+ */
 export const PARTLY_APPLIED_NOTE = " (the request was applied only in part)";
 
 function afterCommittedSteps(thrown: unknown): unknown {

@@ -1,8 +1,8 @@
 /**
- * A fast cursor for direct plans, which read consecutive rows of one index and need no filter. The
- * first batch is read from the session's current view, and later batches from a snapshot of that
- * view. The cursor falls back to step-reader.ts if the plan may be out of date, or if it needs a
- * snapshot while the view has writes that are not durable yet.
+ * A fast cursor for plans that read consecutive rows of one index and need no filter. The first
+ * batch is read from the session's current view, and later batches from a snapshot of that view.
+ * The cursor falls back to step-reader.ts if the plan may be out of date, or if it needs a snapshot
+ * while the view has writes that are not durable yet.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { toCronosError } from "../../base/errors.ts";

@@ -58,7 +58,10 @@ export interface DocumentCalls {
   readonly fillIndexes: Call<FillIndexesRequest, void>;
 }
 
-/** A function that makes calls in the given context. It may run more than once. */
+/**
+ * The body of an atomic operation, which makes document calls in `context`. It may run more than
+ * once.
+ */
 export type AtomicWork<T> = (context: CallContext) => MaybePromise<T>;
 
 export interface BatchWork<T> {

@@ -30,8 +30,7 @@ interface Lock {
 /** Thrown to roll back a write that must wait for a lock. */
 export class DocumentLockedError extends Error {
   /**
-   * The key of the document lock, or the `RowsLockedError` error if a prepared transaction holds
-   * the rows.
+   * The key of the document lock, or a `RowsLockedError` if a prepared transaction holds the rows.
    */
   readonly by: Key | RowsLockedError;
 

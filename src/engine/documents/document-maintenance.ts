@@ -29,7 +29,10 @@ const PART_DOCUMENTS = 200;
 const PART_BYTES = 1024 * 1024;
 /** The change log is pruned once in this many checks. */
 const PRUNE_CHECKS = 60;
-/** Receipts are pruned once in this many checks. Pruning has to read all receipts. */
+/**
+ * The receipts of retryable writes are pruned once in this many checks. Pruning has to read all
+ * receipts.
+ */
 const RECEIPT_CHECKS = 300;
 
 export interface DocumentMaintenanceParts extends IndexBuilderParts {
@@ -95,7 +98,8 @@ export class DocumentMaintenance {
     };
     this.#timer?.cancel();
     this.#isIdle = delayMs > CHECK_MS;
-    // Documents expire by the wall clock, which may be stepped during a long wait.
+    // Schedule a long wait by the wall clock, because documents expire by that clock and it may
+    // jump in the meantime.
     if (this.#isIdle) this.#timer = clock.at(clock.now() + delayMs, check);
     else this.#timer = clock.after(delayMs, check);
   }
@@ -119,7 +123,8 @@ export class DocumentMaintenance {
     try {
       for (const each of this.#findExpiring()) while (await this.#expire(each));
       const checks = this.#checks++;
-      // Other shards delete their changes when shard 0 has them.
+      // Prune the change log only on shard 0. The other shards delete their changes once shard 0
+      // has collected them.
       const prunes = changes.hasWatchedScopes && this.#parts.buckets.shard === 0;
       if (prunes && isDiskFull()) await this.#pruneRead();
       if (prunes && checks % PRUNE_CHECKS === 0) await this.#prune();

@@ -69,18 +69,22 @@ export interface IndexInfo extends IndexRequest {
   readonly error?: string | undefined;
 }
 
-/** Keeps _id unique over the parts of a bucket that is divided by another key. */
+/** Keeps _id unique across the shards of a divided bucket whose shard key is not _id. */
 export interface IdUniquenessCheck {
   /** Asks the other shards about many documents at once, so that check() rarely has to wait. */
   expect(documents: readonly Buffer[]): MaybePromise<void>;
   /**
-   * Must be called in the operation that inserts the document. Throws DuplicateKey, or Locked if
-   * the other shards must be asked first. `isGenerated` means that this call has made the _id.
+   * Must be called in the operation that inserts the document. Throws DuplicateKey, or
+   * `DocumentLockedError` if the other shards must be asked first. `isGenerated` means that this
+   * call has made the _id.
    */
   check(document: Buffer, isGenerated: boolean): void;
 }
 
-/** Allows an update of one document to change the shard key, and receives the new document. */
+/**
+ * Passing this object allows a single-document update to change the shard key. The update stores
+ * the updated document in `document`.
+ */
 export interface ShardKeyChange {
   document?: Buffer | undefined;
 }
@@ -145,7 +149,10 @@ export interface FailedStatement {
  * are retryable.
  */
 export interface Once extends RetryableWriteId {
-  /** Whether this may be a retry. If false, the number is new and the receipt lookup is skipped. */
+  /**
+   * Whether this may be a retry. If false, the command number is new, so no stored result of an
+   * earlier attempt is looked up.
+   */
   readonly mayBeDone: boolean;
 }
 

@@ -121,7 +121,7 @@ export class Documents extends BucketDefinitions {
     given.shard.attach({ rebuild });
   }
 
-  /** The local dependencies and calls that a router needs. */
+  /** This shard's dependencies and local `DocumentCalls`, for use by a `DocumentRouter`. */
   get shardParts() {
     return { parts: this.#parts, calls: this.#localCalls };
   }
@@ -258,8 +258,8 @@ export class Documents extends BucketDefinitions {
   }
 
   /**
-   * Returns the object that begins and ends a transaction for a session that uses no keys on other
-   * shards.
+   * Returns the object that begins and ends the session's transactions: the router's if there are
+   * several shards, otherwise the session itself. The session must use no keys on other shards.
    */
   transactionsOf(session: Session): TransactionControl {
     return this.#parts.buckets.router?.transactionsOf(session) ?? session;

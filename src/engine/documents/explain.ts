@@ -25,7 +25,8 @@ export function explainDocumentQuery(
   request: ExplainRequest,
 ): MaybePromise<Explanation> {
   const memory = parts.use?.memoryOfCursor(request.allowDiskUse) ?? parts.memory;
-  // Without `use`, the query counts examined keys and documents separately from other queries.
+  // Omit the shared usage tracker (`use`), so that this query counts its examined keys and
+  // documents separately from other queries.
   const query = queryOf({ ...parts, memory, use: undefined }, context, request);
   const { selection, isCount } = query;
   const { distinctPath } = request;

@@ -133,7 +133,10 @@ export class IndexBuilder {
     });
   }
 
-  /** Builds a unique index now; resolves when it has all entries, or its build ends or pauses. */
+  /**
+   * Builds a unique index now; resolves when it has all entries, or its build ends or stalls on a
+   * transient error.
+   */
   whenFilled(indexId: number, name: BucketName): Promise<void> {
     void this.build(indexId, name);
     return new Promise((resolve) => this.#builds.get(indexId)?.onFilled.push(resolve));
@@ -182,7 +185,8 @@ export class IndexBuilder {
         if (!isTransient(error)) throw error;
         this.#notifyFilled(indexId);
         await this.#pause(error);
-        // The request drops its indexes, which needs the log to have recovered during the pause.
+        // On a full disk, fail the waiting requests only after the retry delay. They then drop
+        // their new indexes, which requires the log to have recovered.
         if (error.code === "DISK_FULL" && !this.#isClosed) {
           for (const reject of this.#builds.get(indexId)?.waiters.splice(0) ?? []) reject(error);
         }
@@ -279,7 +283,8 @@ export class IndexBuilder {
         return key === undefined ? undefined : UNIQUE_CHECK_MARKER + key;
       }
       if (hasIndexEntries(index)) return this.#fill(tx, { ...place, reached }, { writer, isOver });
-      // The rows of a vector index are in the order of the documents.
+      // Fill a vector index directly, without sorted batches, because its rows are in the same
+      // order as the documents.
       const start = reached === undefined ? head : `${head}${reached}\0`;
       for (const [row, value] of tx.range(start, rowRangeOfPrefix(head).end)) {
         writer.addEntries(asBuffer(value), index.id);

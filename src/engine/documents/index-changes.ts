@@ -85,7 +85,7 @@ export class IndexChanges {
 
   /** Throws if there are duplicates. */
   async #checkEntries(context: CallContext, { bucket, index }: IndexInBucket): Promise<void> {
-    // Text and geo indexes do not enforce uniqueness.
+    // Skip text and geo indexes, which have no `fields` and do not enforce uniqueness.
     if (index.fields.length === 0) return;
     const place = { bucketId: bucket.id, indexId: index.id };
     const open = (view: ReadView) => findDuplicates(view, place);

@@ -117,7 +117,8 @@ async function build(parts: IndexParts, context: CallContext, builds: Builds): P
   try {
     await Promise.race([expired, Promise.all(ids.map((id) => parts.builder.buildForRequest(id)))]);
   } catch (error) {
-    // After other errors, such as a shutdown, the builds resume later.
+    // Drop the new indexes only after a timeout, a full disk or a document error. After other
+    // errors, such as a shutdown, the builds resume later.
     const isAtLimit = isCronosError(error, "TIMEOUT") || isCronosError(error, "DISK_FULL");
     if (!isDocumentError(error) && !isAtLimit) throw error;
     const left = parts.buckets.find(parts.shard.tip, context, bucket)?.indexes ?? [];
@@ -221,7 +222,8 @@ function addIndexes(
       if (there?.state === "failed") now = withoutIndex(now, there.id);
       const index = define(tx, now, request);
       if (index === undefined) {
-        // A text or geo index answers queries during its rebuild, so an application need not wait.
+        // Do not wait for a text or geo index that is being rebuilt, because its queries still work
+        // during the rebuild.
         const isUsable = there?.isRebuilding === true && there.fields.length === 0;
         if (there?.state === "building" && !isInside && !isUsable) ids.push(there.id);
         continue;

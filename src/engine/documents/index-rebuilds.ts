@@ -1,6 +1,6 @@
 /**
- * Rebuilds indexes that another version wrote, when the database is opened or a node becomes the
- * leader. index-builder.ts performs the builds.
+ * Rebuilds indexes that another software version wrote, when the database is opened or a node
+ * becomes the leader. index-builder.ts performs the builds.
  *
  * A unique index cannot detect duplicates until it has all its entries again. Writes that can wait
  * do so here, and BucketWriter rejects all other writes.
@@ -84,7 +84,8 @@ export class IndexRebuilds {
 
   /** Runs a document write, and delays it if a unique index of its bucket is being rebuilt. */
   guard<T>(context: CallContext, write: GuardedWrite, run: () => MaybePromise<T>): MaybePromise<T> {
-    // Waiting would not help a transaction, which keeps reading its snapshot.
+    // Run at once if nothing is being rebuilt, or in a transaction, which would still read its old
+    // snapshot after waiting.
     if (this.#running === 0 || !context.isAutocommit) return run();
     const places = this.#incomplete(context, write.bucket);
     if (places.length === 0) return run();
@@ -111,7 +112,7 @@ export class IndexRebuilds {
       const bucket = catalog.find(tx, namespaceId, name);
       if (bucket !== undefined) dropStaleEntries(tx, catalog, bucket);
     });
-    // The build tries again, and reports why it cannot write.
+    // Ignore a failure, because the index build retries the drop and reports why it cannot write.
     dropped.catch(() => {});
   }
 
@@ -120,7 +121,8 @@ export class IndexRebuilds {
     for (let place = places.pop(); place !== undefined && !this.#isClosed; place = places.pop()) {
       const { bucket, index } = place;
       await this.#builder.build(index.id, bucket).catch((error: unknown) => {
-        // The builder has already logged errors that a document caused.
+        // Stay silent during shutdown, and for errors that a document caused, which the builder has
+        // already logged.
         if (this.#isClosed || isDocumentError(error) || isCronosError(error, "CLOSED")) return;
         const { message } = toCronosError(error);
         this.#parts.warn(`Rebuild of index '${index.name}' of ${bucket.name} stopped: ${message}`);

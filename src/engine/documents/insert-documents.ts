@@ -103,7 +103,10 @@ class Insert {
     return { ids, inserted: this.#inserted, failed: this.#failed, repeated };
   }
 
-  /** Evaluates the validator with pauses. Its errors are thrown when a document is written. */
+  /**
+   * Runs the bucket's validator on the documents in advance, yielding to the event loop as needed.
+   * A validation error is thrown later, when its document is written.
+   */
   validate(): MaybePromise<void> {
     const context = this.#context;
     if (context.isAtomic) return undefined;
@@ -123,7 +126,8 @@ class Insert {
         yield* computeWithPauses((each) => validator.prepare(each), document);
         this.#validated[at] = document;
       } catch (error) {
-        // The same error is thrown again when the document is written.
+        // Ignore an error that concerns only this document, because it is thrown again when the
+        // document is written.
         if (!isDocumentError(error)) throw error;
       }
     }
@@ -218,7 +222,10 @@ class Insert {
     }
   }
 
-  /** Rethrows an error unless it concerns only one document. A size limit ends a transaction. */
+  /**
+   * Rethrows an error unless it concerns only one document. Also throws if the error has ended the
+   * transaction, as exceeding a size limit does.
+   */
   #checkRecoverable(error: unknown): void {
     if (!isDocumentError(error)) throw error;
     this.#context.throwIfEnded();

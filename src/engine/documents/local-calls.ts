@@ -65,8 +65,8 @@ export function localDocumentCalls(parts: Parts, rebuilds: IndexRebuilds): Docum
 type Pausable = FindRequest & Partial<Pick<ModifyRequest, "isUpsert" | "isMulti">>;
 
 /**
- * Wraps a call so that it is restarted after a slow expression has been computed with pauses. See
- * slow-values.ts.
+ * Wraps a call so that a slow expression aborts it. The expression is then computed in time slices,
+ * and the call restarts. See slow-values.ts.
  */
 function pausing<Request extends Pausable, T>(
   parts: Parts,

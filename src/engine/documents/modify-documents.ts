@@ -1,8 +1,8 @@
 /**
  * Updates or deletes the documents that match a filter. Work that takes a few milliseconds is one
- * operation. Longer work finds the documents in a snapshot and changes them in parts, checking each
- * document against the filter again. Transactions also work in parts, and fail as a whole if a
- * later part fails.
+ * atomic operation. Longer work finds the documents in a snapshot and changes them in batches,
+ * checking each document against the filter again. Transactions also work in batches, and fail as a
+ * whole if a later batch fails.
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -31,7 +31,7 @@ import { precomputeUpdate, OPERATION_WORK_MAX, PausableEvaluator } from "./pausa
 import type { MatchedDocument, ModificationRules } from "./pausable-evaluator.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 
-/** The limits on the number and size of the documents that one part changes. */
+/** The limits on the number and size of the documents that one batch changes. */
 const PART_DOCUMENTS = 500;
 const PART_BYTES = 1024 * 1024;
 /**
@@ -195,7 +195,8 @@ function collect(
 }
 
 /**
- * Computes the update of each document. Throws `TimeSliceExceeded` if the expressions need a pause.
+ * Computes the update of each document. Throws `TimeSliceExceeded` if the expressions are too slow
+ * to finish without yielding to the event loop.
  */
 function quickMatches(
   rules: ModificationRules,
@@ -244,7 +245,7 @@ class LongModification {
   /** Throws when the operation must end. */
   readonly #check: () => void;
   #found = 0;
-  /** The listed keys that had no document when they were last read. */
+  /** The keys of the preselected ids that had no document when they were last read. */
   #missing: Set<Key> | undefined;
   /** The lock that the next documents are waiting for. */
   #locked: DocumentLockedError | undefined;
@@ -302,7 +303,8 @@ class LongModification {
 
   async #once(): Promise<void> {
     const pace = new WriteThrottle(this.#parts);
-    // The snapshot must include the session's earlier writes.
+    // Wait until the session's earlier writes are durable, so that the reader's snapshot includes
+    // them.
     await this.#context.settled();
     const reader = this.#reader();
     this.#hadCandidates = false;

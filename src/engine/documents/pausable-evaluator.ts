@@ -1,7 +1,7 @@
 /**
- * Evaluates a write's filter and update for one document. An operation cannot pause, so slow
- * expressions are evaluated between operations, and the result is used if the document has not
- * changed meanwhile.
+ * Evaluates a write's filter and update for one document. An operation cannot yield to the event
+ * loop, so slow expressions are evaluated between operations, and the result is used if the
+ * document has not changed meanwhile.
  */
 import type { Validator } from "../../models/documents/validator.ts";
 import {
@@ -16,9 +16,12 @@ import type { DocumentSelection } from "./selection.ts";
 import { CONTENDED_DOCUMENT_WORK_MAX, runInTimeSlices } from "./slow-values.ts";
 import type { PausingParts } from "./slow-values.ts";
 
-/** The number of concurrent changes after which a document counts as contended. */
+/**
+ * After a document has changed during this many slow evaluations, the next one may block longer, up
+ * to `CONTENDED_DOCUMENT_WORK_MAX`.
+ */
 const UNCONTENDED_TRIES = 3;
-/** The work units that the expressions of one operation may use. */
+/** The `workMeter` units that the expressions of one operation may use. */
 export const OPERATION_WORK_MAX = 4 * ATTEMPT_WORK_MAX;
 
 /** A document that matches the write's filter. */
@@ -91,7 +94,10 @@ export class PausableEvaluator<T> {
     return verdict;
   }
 
-  /** Completes the waiting evaluation, if any, with pauses. `check` can throw to abort it. */
+  /**
+   * Completes the waiting evaluation, if any, and yields to the event loop between time slices.
+   * `check` can throw to abort it.
+   */
   async finish(check: () => void): Promise<void> {
     if (this.#slow === undefined) return;
     const { document, judge } = this.#slow;

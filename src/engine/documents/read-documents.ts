@@ -94,7 +94,8 @@ function findWithFilter(
   context: CallContext,
   request: FindRequest,
 ): DocumentCursor {
-  // Only a sort holds memory between two batches.
+  // Track the cursor's memory only for a sorted query, because no other query keeps memory between
+  // two batches.
   const memory = request.sort && given.use?.memoryOfCursor(request.allowDiskUse);
   const parts = memory === undefined ? given : { ...given, memory };
   const compiled = compileRead(parts, context, request);
@@ -136,7 +137,7 @@ function findFew(
 }
 
 /**
- * Returns a direct cursor if one index range answers the request, as is common. Otherwise returns
+ * Returns a `DirectCursor` if one index range answers the request, as is common. Otherwise returns
  * undefined.
  */
 function findDirectly(
@@ -150,7 +151,8 @@ function findDirectly(
   const plan = bucket && directPlan(bucket, request);
   if (bucket === undefined || plan === undefined) return undefined;
   const projection = spec && spec.size > 0 ? projectionOf(parts, bucket, request) : undefined;
-  // A direct cursor cannot pause inside of a document.
+  // Use the general cursor if the projection has expressions, because `DirectCursor` cannot yield
+  // to the event loop while it evaluates them.
   if (projection?.hasExpressions === true) return undefined;
   const { shard, clock, use } = parts;
   const isUnchanged = unchangedSince(shard, context);

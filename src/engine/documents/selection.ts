@@ -52,7 +52,10 @@ export interface QueryParts {
   readonly random: Random;
   readonly memory?: SharedMemoryBudget | undefined;
   readonly use?: Pick<DocumentUsage, "examined"> | undefined;
-  /** Computes slow expressions with pauses. Omitted if the request has none or cannot pause. */
+  /**
+   * Computes slow expressions in time slices. Omitted if the request has none, or cannot yield to
+   * the event loop.
+   */
   readonly slowValues?: SlowExpressionCache | undefined;
 }
 
@@ -215,7 +218,10 @@ export class DocumentSelection {
     return isSource && !this.#hint.rebuilt && isCovered(read) ? read : undefined;
   }
 
-  /** Returns the source of a race plan that ends first, or undefined if all sources are long. */
+  /**
+   * For a plan with competing candidate sources, returns the source that runs out of entries first,
+   * or undefined if none does within `EXPLAINED_ENTRIES`.
+   */
   shortestSource({ read }: Plan, view: ReadView): CandidateSource | undefined {
     if (read.kind !== "race" || this.#bucket === undefined) return undefined;
     const scan = { ...this.#scan(view, this.#bucket), counts: { keys: 0, documents: 0 } };
@@ -243,7 +249,10 @@ export class DocumentSelection {
     return plan && source ? { kind: "index", source, plan } : { kind: "documents", plan };
   }
 
-  /** Yields pauses while it counts, and finally the number of matching documents. */
+  /**
+   * Counts the matching documents and yields the count last. Before that it yields undefined
+   * wherever the event loop may run.
+   */
   *count(view: ReadView): Steps<number> {
     const plan = this.countPlan();
     if (plan.kind === "figures") return yield this.#countFromStatistics(view);

@@ -1,8 +1,8 @@
 /**
- * Handles expressions that a request evaluates once, at a point where it cannot pause: its `let`,
- * the document of an upsert, and the projection of findAndModify. If such an expression is slow,
- * the request is aborted before it changes anything, the value is computed with pauses, and the
- * request runs again.
+ * Handles expressions that a request evaluates once, at a point where it cannot yield to the event
+ * loop: its `let`, the document of an upsert, and the projection of findAndModify. If such an
+ * expression is slow, the request is aborted before it changes anything, the value is computed in
+ * time slices, and the request runs again.
  */
 import { mqlError } from "../../mql/mql-error.ts";
 import {
@@ -19,13 +19,16 @@ import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { SLICE_MS } from "./step-reader.ts";
 
-/** The number of restarts after which a request's document counts as contended. */
+/**
+ * After this many restarts of a request, its expressions may block longer, up to
+ * `CONTENDED_DOCUMENT_WORK_MAX`.
+ */
 const UNCONTENDED_RUNS = 5;
 
 /**
- * The work allowed without a pause for a document that keeps changing concurrently: about 50 ms. A
- * longer expression is retried until the document stays the same, as in MongoDB after a write
- * conflict.
+ * The work allowed without yielding to the event loop for a document that keeps changing
+ * concurrently: about 50 ms. A longer expression is retried until the document stays the same, as
+ * in MongoDB after a write conflict.
  */
 export const CONTENDED_DOCUMENT_WORK_MAX = 16 * ATTEMPT_WORK_MAX;
 

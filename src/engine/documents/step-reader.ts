@@ -102,7 +102,8 @@ export class StepReader<T> {
     if (this.#isDone) return undefined;
     const { context } = this.#parts;
     try {
-      // Writes of the transaction since the last call must be seen.
+      // Switch to the session's current view on the first read, and on every read in a transaction,
+      // whose latest writes must be visible.
       if (this.#isInTransaction || this.#steps === undefined) this.#view.moveTo(context.view());
       if (this.#steps === undefined) this.#seesTip = !this.#hasStableView && context.pending;
       const isOver = this.#slice(taker, context.isAtomic);
@@ -143,7 +144,8 @@ export class StepReader<T> {
 
   async #beginAgain(taker: ItemConsumer<T>): Promise<void> {
     await this.#parts.context.settled();
-    // If the reader was closed while it waited, a new snapshot would never be released.
+    // Stop if the reader was closed while it waited, because a new snapshot would never be
+    // released.
     if (this.#isDone) return;
     this.#steps?.return?.();
     this.#view.close();

@@ -309,7 +309,10 @@ interface NewDocument {
 }
 
 interface Compiled {
-  /** An upsert keeps its document while it waits, because it may have a random _id. */
+  /**
+   * The document that an upsert will insert. It is reused after waiting for a lock, because
+   * building it again could give it a different random _id.
+   */
   inserted?: NewDocument;
   readonly environment: QueryContext;
   readonly selection: DocumentSelection;

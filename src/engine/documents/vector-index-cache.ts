@@ -134,7 +134,8 @@ export class VectorIndexCache {
       entry.changes = undefined;
       for (const change of changes) this.#apply(entry, change);
     } catch {
-      // A row could not be read. The next search reads the rows itself and reports the error.
+      // Discard the cache entry if a row could not be read. The next search reads the rows itself
+      // and reports the error.
       if (this.#entries.get(indexId) === entry) this.#entries.delete(indexId);
     } finally {
       snapshot.release();

@@ -107,7 +107,8 @@ export class WriteReceipts {
     try {
       this.#shard.run((tx) => putReceiptDocument(tx, name, document));
     } catch (error) {
-      // The write has succeeded. A retry will only be unable to return its document.
+      // Ignore a database error, because the write itself has succeeded. A retry will only be
+      // unable to return the document.
       if (!isCronosError(error)) throw error;
     }
   }

@@ -1,6 +1,6 @@
 /**
  * Implements $out and $merge. $out fills a temporary bucket and then renames it, so readers see
- * either the old documents or the new ones. $merge writes in parts, like an update of many
+ * either the old documents or the new ones. $merge writes in batches, like an update of many
  * documents.
  */
 import { toCronosError } from "../../base/errors.ts";
@@ -309,7 +309,7 @@ class MergeWriter implements ResultWriter {
 
   abort(): void {}
 
-  /** Returns how many documents it has merged before it needed a pause. */
+  /** Merges documents until it must yield to the event loop, and returns how many it has merged. */
   #mergeSome(tx: Transaction, sources: readonly Source[]): number {
     const { parts, namespace, skipsValidator } = this.#target;
     const bucket = parts.buckets.findOrCreate(tx, namespace, this.#name);

@@ -234,8 +234,9 @@ export class BucketWriter {
     const documents = this.counts.inserted - this.counts.deleted;
     this.#order?.finish();
     addToBucketTotals(tx, bucket.id, { documents, bytes: this.#bytes });
-    // Saving the definition records that stale entries are now mixed with new ones, so that the
-    // version that wrote the stale entries does not trust the index either.
+    // If an index has stale entries from another software version, save the whole definition. This
+    // records that old and new entries are now mixed, so that the other version does not trust the
+    // index either.
     const isStale = bucket.indexes.some((index) => index.hasStaleEntries);
     if (isStale) catalog.save(tx, this.#bucket);
     else if (this.#bucket !== bucket) catalog.saveShape(tx, this.#bucket);
@@ -301,7 +302,8 @@ export class BucketWriter {
     const { tx } = this.#options;
     tx.delete(indexEntryPrefix(id) + entry);
     if (state !== "building") return;
-    // The build may have read the document, and be about to add the entry: see index-fill.ts.
+    // Record the removal, because the index build may have read the document already and would
+    // otherwise add the entry back (see index-fill.ts).
     const row = removedEntryPrefix(id) + entry;
     tx.put(row, noValue);
     tx.useReserve(2 * row.length);

@@ -151,7 +151,10 @@ export function mergeIndexFlags(bucket: Bucket, other: Bucket): Bucket {
 }
 
 const subtypeUuid = 4;
-/** The stored state of a rebuild. Earlier versions would try to resume a "building" index. */
+/**
+ * The state that is stored for an index that is being rebuilt. It differs from "building", which
+ * earlier software versions would try to resume.
+ */
 const REBUILDING = "rebuilding";
 
 export function encodeBucket(bucket: Bucket): Buffer {
@@ -226,7 +229,8 @@ export function decodeBucket(bytes: Buffer, namespaceId: number, name: string): 
 
 function decodeIndex(row: BsonDocument): Index {
   const stored = { key: row.get("key") as BsonDocument, others: documentIn(row, "others") };
-  // Earlier versions stored the fields of a text index in its key pattern.
+  // Normalize the definition, because earlier software versions stored the fields of a text index
+  // in its key pattern.
   const { key, others } = normalizeIndexDefinition(stored);
   const flags = row.get("multikey") as readonly boolean[] | undefined;
   const depths = row.get("depths") as readonly number[] | undefined;

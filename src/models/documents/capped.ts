@@ -216,7 +216,7 @@ export class CappedOrder {
       row.writeUIntLE(number, at * NUMBER_BYTES, NUMBER_BYTES);
     }
     row.write(from, 3 * NUMBER_BYTES, "latin1");
-    // Deleting must work on a full disk.
+    // Allow the write to use reserved disk space, because deleting must work on a full disk.
     this.#tx.useReserve(ROW_PREFIX_BYTES + row.length);
   }
 }

@@ -1,11 +1,14 @@
-/** The recent changes that other shards hand to shard 0 when a scope becomes watched. */
+/**
+ * Encodes and merges the recent document changes that other shards send to shard 0 when a client
+ * starts watching a bucket, a namespace or the database.
+ */
 import { decodeChange, encodeChange } from "./changes.ts";
 import type { StoredChange } from "./changes.ts";
 
 export interface ChangeHandover {
   /** The encoded changes, oldest first. */
   readonly rows: readonly Buffer[];
-  /** The time of the newest change that is missing, or -1. */
+  /** The commit time of the newest change that is missing from `rows`, or -1 if none is missing. */
   readonly lostAt: number;
 }
 

@@ -60,8 +60,8 @@ const PRUNED_MAX = 10_000;
 const RESERVE_BYTES = 64 * 1024;
 
 /**
- * Shards other than shard 0 store FOLLOWED as the `until` of scopes that shard 0 watches. After a
- * handover, shard 0 has CONFIRM_MS to confirm that it watches the scope.
+ * The expiry time (`until`) that other shards store for a scope that shard 0 watches. After
+ * receiving a shard's recent changes, shard 0 has CONFIRM_MS to confirm that it watches the scope.
  */
 const FOLLOWED = Number.MAX_SAFE_INTEGER;
 const CONFIRM_MS = 60_000;
@@ -166,7 +166,8 @@ export class ChangeLog {
     const watched = new Map(readWatched(tx));
     const recent = this.#recent;
     const { now } = tx;
-    // Shard 0 has discarded the changes of a scope that it did not watch.
+    // Detect a gap in the history: if this shard already stored changes of the scope, shard 0
+    // discarded them, because it was not watching the scope.
     const hasGap = [...watched].some(([each, { until }]) => {
       return containsScope(each, scope) || (until < FOLLOWED && scopesOverlap(each, scope));
     });
@@ -229,7 +230,10 @@ export class ChangeLog {
     if (!isKept || !isOfOneBucket(change)) this.#noteUnwatched(tx, change);
   }
 
-  /** Changes of a prepared transaction get their numbers and times when it is finished. */
+  /**
+   * The handlers that record a prepared transaction's changes when it finishes. Only then do the
+   * changes get their numbers and times.
+   */
   readonly finishers: FinishHandlers = {
     change: (tx, bytes) => this.add(tx, [decodeChange(0, bytes)]),
     "unwatched change": (tx, bytes) => this.#noteUnwatched(tx, decodeChange(0, bytes)),
@@ -246,8 +250,8 @@ export class ChangeLog {
         this.#timesIn(own).note(own, changed);
         own.onApplied(() => {
           if (isOfOneBucket(change)) this.#recent.addOther(change, now, bytesOfChange(change));
-          // If this change were later stored for one of its buckets, it would precede the recent
-          // changes of the other buckets. It is therefore marked as lost.
+          // Mark a change that affects several buckets as lost. If it were later stored for one of
+          // them, it would precede the recent changes of the others.
           else this.#recent.markLost(changed, now);
         });
       }
@@ -307,7 +311,8 @@ export class ChangeLog {
       return Math.max(recent.newestAt(scope, time), last?.happenedAt ?? -1);
     };
     const newestAt = newestUntil(Number.POSITIVE_INFINITY);
-    // If part of the scope already has stored changes, appending older ones would break the order.
+    // If part of the scope already has stored changes, leave out the in-memory changes up to the
+    // last stored one, because appending them would break the order.
     const tooOldAt = parts.length === 0 ? -1 : newestUntil(lastChangeStoredAt(tx));
     let from = Math.max(recent.lostAt(scope), storesRecent ? tooOldAt : newestAt) + 1;
     if (others === undefined && this.isSharded(scope)) from = tx.now + 1;
@@ -323,7 +328,8 @@ export class ChangeLog {
     tx.onDurable(this.#onDurable);
     tx.onApplied(() => {
       recent.remove(scope);
-      // The changes have left memory, so a wider scope can no longer store them in order.
+      // Mark the removed changes as lost for the enclosing scope, because a later watch of that
+      // scope could no longer store them in order.
       const wider = enclosingScopes(scope)[1];
       if (wider !== undefined) recent.markLost(wider, newestAt);
     });

@@ -27,7 +27,8 @@ const { end } = rowRangeOfPrefix(watchedScopesKey);
  * of the last log record.
  */
 export function assumedLastChangeTime(view: ReadView, newestAt: number): number {
-  // A database that never had a bucket has no history to lose.
+  // Return -1 (never changed) if the database never had a bucket, because it has no history to
+  // lose.
   return view.get(nextIdKey) === undefined ? -1 : newestAt;
 }
 
@@ -89,6 +90,6 @@ export class ChangeTimes {
 
 function put(tx: Transaction, row: Key, time: number): void {
   tx.reserve(row, TIME_BYTES).writeUIntLE(time + 1, 0, TIME_BYTES);
-  // This write must not block deletes on a full disk.
+  // Allow this row to use reserved disk space, so that it does not block deletes on a full disk.
   tx.useReserve(row.length + TIME_BYTES);
 }

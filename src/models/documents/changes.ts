@@ -88,7 +88,8 @@ export function appendChanges(tx: Transaction, added: Iterable<StoredChange>): v
   for (const change of added) {
     const row = encodeChange(change, tx.now);
     tx.put(changeKey(number++), row);
-    // A watch must not block deletes on a full disk.
+    // Allow the change of a delete to use reserved disk space, so that a change feed does not block
+    // deletes on a full disk.
     if (change.kind === "delete" && change.before === undefined) tx.useReserve(row.length);
   }
   tx.reserve(nextChangeKey, NUMBER_BYTES).writeUIntLE(number, 0, NUMBER_BYTES);
@@ -101,7 +102,8 @@ export function appendChanges(tx: Transaction, added: Iterable<StoredChange>): v
 export function trimChangeToFit(change: StoredChange): StoredChange {
   const { before, after, description } = change;
   if (after === undefined) return change;
-  // The write's receipt stores another copy of the _id.
+  // Leave room for the new document twice (its row and the change), and for a long _id, which the
+  // receipt of a retryable write stores again.
   const room = WRITTEN_BYTES_MAX - 2 * after.length - longIdBytes(after);
   const old = before?.length ?? 0;
   // The update description is never larger than the new document, so it need not be measured.

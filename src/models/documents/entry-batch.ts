@@ -11,7 +11,10 @@ import type { Pausable } from "../../mql/steps.ts";
 const LENGTHS_BYTES = 4;
 const FIRST_BYTES = 16 * 1024;
 const FIRST_ENTRIES = 512;
-/** Pages that are never written to take no memory, so growing fast costs little. */
+/**
+ * The factor by which the buffers grow. A large factor costs little, because memory pages that are
+ * never written take no memory.
+ */
 const GROWTH = 4;
 /** The radix of the sort. A digit is a byte value plus one, and 0 marks the end of the fields. */
 const DIGITS = 257;
@@ -92,7 +95,7 @@ export class EntryBatch {
   }
 }
 
-/** A most-significant-digit radix sort that can pause. */
+/** A most-significant-digit radix sort that can yield to the event loop. */
 class RadixSort {
   readonly #bytes: Buffer;
   readonly #offsets: Uint32Array;

@@ -69,7 +69,7 @@ export class GeoFieldValidator {
 
   /**
    * Throws if the indexed field has an invalid geometry. A value that is unchanged from `before` is
-   * accepted, because earlier releases were less strict.
+   * accepted, because earlier software versions were less strict.
    */
   check(document: Buffer, before?: Buffer): void {
     if (this.#partial?.matches(document) === false) return;

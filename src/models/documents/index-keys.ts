@@ -102,7 +102,7 @@ export class IndexKeyExtractor {
     let hasLongKeys = false;
     const multikey = places.map(this.#depthInArray);
     this.#expand(places, multikey, (key, from) => {
-      // As in MongoDB, elements without any of the fields are left out, too.
+      // Skip an array element that has none of the fields of a sparse index, as MongoDB does.
       if (this.#index.isSparse && from.every(({ value }) => value === undefined)) return;
       hasLongKeys ||= key.length > FIELDS_BYTES_MAX;
       found.add(shortenKey(key, FIELDS_BYTES_MAX));
@@ -170,7 +170,8 @@ export class IndexKeyExtractor {
 
   #keyAt({ value, isAtArray, depth }: PathPosition, at: number): Key {
     if (value === undefined) return missingValueKey;
-    // Only an empty array is left at this point.
+    // Non-empty arrays were already expanded, so this array is empty. It has its own key at the end
+    // of the path, and counts as missing elsewhere.
     if (isAtArray) return depth === this.#paths[at]?.names.length ? emptyArrayKey : missingValueKey;
     if (this.#index.types !== undefined) this.#checkType(value, at);
     if (this.#foldText !== undefined && value.type === bsonTypes.string) {

@@ -13,7 +13,7 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { ShardKey } from "../../mql/divided/shard-key.ts";
 
 export interface BucketShardLayout {
-  /** The shards in ascending order. Slot `s` is stored on `shards[s % shards.length]`. */
+  /** The shards in ascending order. Hash slot `s` is stored on `shards[s % shards.length]`. */
   readonly shards: readonly number[];
   /** The shard key of a divided bucket. */
   readonly key?: BsonDocument | undefined;
@@ -29,7 +29,10 @@ export type MovePhase = "copying" | "held" | "fenced";
  * until it replaces the bucket.
  */
 export interface BucketMove extends BucketShardLayout {
-  /** The bucket id of the copy. The copy's indexes use the ids that follow it. */
+  /**
+   * The new bucket id under which the documents are copied. The new index ids follow it
+   * consecutively.
+   */
   readonly id: number;
   /** The ids of the bucket's indexes when the move began. */
   readonly indexIds: readonly number[];

@@ -59,9 +59,9 @@ function idKeyInEntry(key: Key, { before, after }: QueryStates): Key | undefined
 }
 
 /**
- * Returns a match test that yields undefined when it cannot decide. A commit cannot pause, so
- * expressions are not evaluated. If the filter has any, only its other comparisons are checked, and
- * only if no collation affects them.
+ * Returns a match test that yields undefined when it cannot decide. A commit cannot yield to the
+ * event loop, so expressions are not evaluated. If the filter has any, only its other comparisons
+ * are checked, and only if no collation affects them.
  */
 function quickTestOf(filter: Filter | undefined): (document: Buffer) => boolean | undefined {
   if (filter === undefined) return () => true;

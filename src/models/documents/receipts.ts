@@ -138,7 +138,8 @@ function put(tx: Transaction, name: RetryableWriteId, { kind, of, answer }: Rece
   of.copy(row, HEAD_BYTES + 4, 4, first.end);
   row[HEAD_BYTES + first.end] = 0;
   document?.copy(row, HEAD_BYTES + idBytes);
-  // Deletes must work on a full disk.
+  // Allow the receipt of a delete to use reserved disk space, because deletes must work on a full
+  // disk.
   if (kind === "delete") tx.useReserve(FURTHER_BYTES + length);
 }
 

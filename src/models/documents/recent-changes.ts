@@ -21,14 +21,17 @@ export const RING_BYTES = 4 * 1024 * 1024;
 /** The maximum number of changes in memory. A new watch stores them in one short operation. */
 export const RECENT_CHANGES_MAX = 5_000;
 /**
- * The maximum number of buckets with their own time of loss. Beyond this, a single time covers all
- * buckets.
+ * The maximum number of buckets for which the time of the newest lost change is tracked. Beyond
+ * this, a single time covers all buckets.
  */
 const LOST_MAX = 10_000;
 const HEADER_BYTES = 9;
 const kinds = ["insert", "update", "replace", "delete"] as const;
 
-/** Collects one operation's writes to a bucket, and discards them if they outgrow the ring. */
+/**
+ * Collects one operation's writes to a bucket, and discards them if they outgrow the ring buffer of
+ * recent changes.
+ */
 export class UnwatchedWrites {
   readonly written: WrittenDocument[] = [];
   count = 0;

@@ -1,6 +1,7 @@
 /**
  * A bucket's validator. It may contain expressions that take long, and the operation that writes a
- * document cannot pause. So writers that can pause call prepare() before the operation.
+ * document cannot yield to the event loop. So writers that can yield call prepare() before the
+ * operation.
  */
 import { isError } from "../../base/any-realm.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -35,7 +36,10 @@ export class Validator {
 
   readonly matches = (document: Buffer): boolean => this.#filter.matches(document);
 
-  /** Precomputes the result of check() for these buffers. It can pause (see mql/pauses.ts). */
+  /**
+   * Precomputes the result of check() for these buffers. It can yield to the event loop (see
+   * mql/pauses.ts).
+   */
   prepare(document: Buffer, before?: Buffer): void {
     this.#prepared.set(document, this.#evaluate(document, before));
   }
@@ -60,7 +64,8 @@ export class Validator {
     const { validationAction, validationLevel } = this.#settings;
     try {
       if (validationAction === "warn" || this.matches(document)) return null;
-      // A document that was invalid before may stay invalid.
+      // At the "moderate" validation level, accept an update of a document that was already
+      // invalid.
       const isModerate = validationLevel === "moderate" && before !== undefined;
       return isModerate && !this.matches(before) ? null : explainMismatch(this.#spec, document);
     } catch (error) {

@@ -88,7 +88,8 @@ export class BoundTopic {
     this.#options.session.close();
     await this.#running;
     await this.#member.leave();
-    // Leaving the group does not requeue the delivery that was in progress.
+    // Postpone the queued deliveries that are still open, because leaving the group does not
+    // requeue a delivery that was in progress.
     const { responses } = this.#options.model;
     const again = { ok: false, error: "It was stopped", delayMs: 0, isPostponed: true } as const;
     for (let each = this.#waiting.shift(); each !== undefined; each = this.#waiting.shift()) {
@@ -116,13 +117,14 @@ export class BoundTopic {
   async #run(): Promise<void> {
     const { clock, shard } = this.#options;
     do {
-      // Do not block the dispatcher.
+      // Yield to the event loop first, so that writing does not block the event dispatcher.
       await new Promise<void>((resolve) => clock.soon(resolve));
       try {
         await shard.backpressure();
         await this.#writeSome();
       } catch (error) {
-        // The shard does not accept writes at the moment.
+        // Log the error and retry after a delay, because the shard does not accept writes at the
+        // moment.
         if (!this.#isStopped) this.#options.warn(toCronosError(error).message);
         await sleep(clock, PAUSE_MS);
       }
@@ -146,7 +148,7 @@ export class BoundTopic {
   #write(delivery: Delivery): Promise<void> | undefined {
     const { session, write } = this.#options;
     const [source] = delivery.events;
-    // The delivery was cancelled or has timed out while it was queued.
+    // Skip a delivery that was cancelled or timed out while it was queued.
     if (source === undefined || !delivery.isOpen) return undefined;
     const event = decodeEvent(source);
     try {

@@ -103,7 +103,7 @@ const bsonPackageConverters: Readonly<Record<string, (value: BsonPackageValue) =
   Decimal128: ({ bytes }) => new Decimal128(bytes),
   Int32: ({ value }) => Number(value),
   Double: ({ value }) => new Double(Number(value)),
-  // The string form is correct for both signed and unsigned values.
+  // Convert through the string form, which is correct for both signed and unsigned values.
   Long: (value) => BigInt(String(value)),
   Binary: ({ buffer, position, sub_type: subtype }) => {
     return new Binary(subtype, Buffer.from(buffer.subarray(0, position)));

@@ -102,7 +102,8 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
         return { done: false, value: { token: feed.token, changes: changes.map(encodeChange) } };
       }
     } catch (error) {
-      // Closing the feed ends the wait with an error.
+      // Rethrow only if the feed is still open. Closing the feed rejects the pending next(), which
+      // just means the end of the stream.
       if (this.#isOpen) {
         this.#close();
         throw error;
@@ -129,7 +130,10 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
     return { done: false, value: { token, changes: [] } };
   }
 
-  /** The database closes all feeds when it closes. */
+  /**
+   * Whether the feed is open. The call guard knows this, because it closes all feeds when the
+   * database closes.
+   */
   get #isOpen(): boolean {
     return this.#feed !== undefined && this.#parts.use.has(this.#feed);
   }

@@ -109,7 +109,7 @@ function plainRare(value: BsonValue): unknown {
   return value instanceof BsonRegex ? plainRegex(value) : value;
 }
 
-/** Options that mean the same in a RegExp. */
+/** Matches the BSON regex options that have the same meaning as JavaScript RegExp flags. */
 const sharedOptions = /^[imsu]*$/;
 
 function plainRegex(regex: BsonRegex): RegExp | BsonRegex {

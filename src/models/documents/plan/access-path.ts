@@ -29,9 +29,12 @@ import {
   RANGE_WORK,
 } from "./key-ranges.ts";
 
-/** A field that would multiply the ranges beyond this is checked on the entries instead. */
+/**
+ * The maximum number of key ranges to scan. A field whose condition would exceed it is checked on
+ * each index entry instead.
+ */
 const RANGES_MAX = 1_000;
-/** The planning cost of an access path in work units, excluding its ranges. */
+/** The planning cost of an access path in `workMeter` units, excluding its ranges. */
 const PATH_WORK = 150;
 
 /** A condition on one field of each entry. */
@@ -154,7 +157,8 @@ function pathWithin(
   const { ranges, boundFields, pointFields } = rangesOf(fields.slice(0, usable), bounds);
   const isCut = ranges.some(({ start, end }) => start.length > bytesMax || end.length > bytesMax);
   const isCollated = rules?.collation !== undefined || collation !== undefined;
-  // A truncated key that ends in a hash cannot be split into its fields.
+  // Use no per-entry checks if the index has truncated keys, because a key that ends in a hash
+  // cannot be split into its fields.
   const { checks, checked } =
     hasLongKeys || rules === undefined
       ? { checks: [], checked: [] }

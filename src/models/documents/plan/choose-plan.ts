@@ -24,7 +24,10 @@ import { searchPaths } from "./search-paths.ts";
 import { hasSortKeys, isCovered, isInSortOrder } from "./source.ts";
 import type { CandidateSource } from "./source.ts";
 
-/** More sources than this cost more to compare than they can save. */
+/**
+ * The maximum number of candidate sources that a query compares. Comparing more costs more than it
+ * can save.
+ */
 const SOURCES_MAX = 8;
 
 export interface PlanRequest {
@@ -139,7 +142,8 @@ function isBest(
     if (rules?.search !== undefined) return false;
     const isUnique = rules?.index.isUnique === true && pointFields === rules.index.fields.length;
     if (ranges.length <= (isUnique ? 1 : 0)) return true;
-    // The scan may read many entries that fail the checks.
+    // A path with per-entry checks is not clearly the best, because it may read many entries that
+    // fail them.
     if (checks.length > 0) return false;
   } else if (isCount !== true) return false;
   return isCovered(source) && (sort === undefined || isInSortOrder(source));

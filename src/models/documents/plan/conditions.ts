@@ -5,7 +5,7 @@ import { impliedByExpression } from "./expression-conditions.ts";
 import type { KeyRanges } from "./key-ranges.ts";
 
 /**
- * The maximum number of conditions and choices that are planned. The rest are only checked on
+ * The maximum number of conditions and $or clauses that are planned. The rest are only checked on
  * documents.
  */
 const COLLECTED_MAX = 100;
@@ -37,7 +37,7 @@ export interface Conditions {
   readonly choices: readonly Disjunction[];
   /** The $text and geo conditions, with paths relative to the document root. */
   readonly searches: readonly FilterNode[];
-  /** Whether the conditions and choices together are equivalent to the filter. */
+  /** Whether the conditions and $or clauses (`choices`) together are equivalent to the filter. */
   readonly areAll: boolean;
   /** Whether the filter can never match. */
   readonly isImpossible: boolean;
@@ -90,7 +90,8 @@ class Collector implements Conditions {
       case "elementDocument":
       case "elementValue":
         this.areAll = false;
-        // The elements of a directly nested array have no index keys.
+        // Skip an $elemMatch on a directly nested array (an empty path), because its elements have
+        // no index keys.
         if (node.path !== "") this.add(node.filter, { path: pathIn(element, node.path) });
         return;
       case "expression":

@@ -37,7 +37,8 @@ export function distinctPlan(request: PlanRequest, field: string): DistinctPlan 
   const usable = bucketRulesOf(bucket).indexes.filter((rules) => hasValues(rules, field, isOfAll));
   const { read } = choosePlan(request);
   const paths = usable.flatMap((rules) => {
-    // Documents that a sparse index lacks have no value to contribute.
+    // Without a filter, allow a sparse index as if it were hinted, because the documents that it
+    // omits have no value to contribute.
     const isHinted = isOfAll && rules.index.partialFilter === undefined;
     return indexPaths(rules, { ...wanted, isHinted }).filter(({ isCovered }) => isCovered);
   });
@@ -90,7 +91,8 @@ function boundAfter(row: Key, document: Buffer, { path, at }: DistinctPlan): Key
   const { path: field = "", isDescending = false } = path.fields[at] ?? {};
   const first = row.charAt(starts[at] as number);
   const typeClass = (isDescending ? invertedKey(first) : first).charCodeAt(0);
-  // A missing field and an empty array have these keys, too.
+  // For a null or undefined key, check that the document really has a value, because a missing
+  // field and an empty array have the same keys.
   const isAmbiguous = typeClass === typeClasses.null || typeClass === typeClasses.undefined;
   if (isAmbiguous && valuesAt(document, field).length === 0) return undefined;
   return prefixEnd(row.slice(0, starts[at + 1]));

@@ -34,7 +34,7 @@ export function sortPartsOf(
       return undefined;
     }
     parts.push({ at, isOpposite: field.isDescending !== isDescending });
-    // No two documents have the same _id, so later fields decide nothing.
+    // Stop at _id: it is unique, so later sort fields cannot affect the order.
     if (path === "_id") break;
   }
   return parts;

@@ -53,7 +53,8 @@ function comparison(path: string, operator: CompareOperator, value: BsonValue): 
     return isAbove ? classOfType(type) > typeClass : classOfType(type) < typeClass;
   });
   const filters: FilterNode[] = [ownClass, { kind: "type", path, types: new Set(types) }];
-  // In expressions, a missing value is below null, and NaN is the smallest number.
+  // For "less than", also select missing values and NaN. In expressions, a missing value is below
+  // null, and NaN is the smallest number.
   if (!isAbove) filters.push({ kind: "compare", path, operator: "eq", value: null });
   if (typeClass === typeClasses.number) {
     if (compareValues(value, Number.NaN) === 0) return anything;
@@ -78,14 +79,15 @@ function constantOf(value: BsonValue, context: QueryContext): BsonValue | undefi
   try {
     const expression = compileExpression(value, context);
     if (!expression.isConstant) return undefined;
-    // The planner cannot pause, so the evaluation gets a fixed work budget.
+    // The planner cannot yield to the event loop, so the evaluation gets a fixed work budget.
     const result = runOutsideFrames(
       () => expression.evaluate(new Map(), context.variables),
       WORK_PER_SLICE,
     );
     return result === unfinished ? undefined : result;
   } catch (error) {
-    // The filter will report the error if it evaluates this expression on a document.
+    // Ignore the error while planning. The filter reports it if it evaluates this expression on a
+    // document.
     if (isCronosError(error) && error.code !== "INTERNAL") return undefined;
     throw error;
   }

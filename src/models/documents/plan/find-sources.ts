@@ -14,7 +14,10 @@ import { searchPaths } from "./search-paths.ts";
 import { hasSortKeys, isCovered, isInSortOrder } from "./source.ts";
 import type { CandidateSource } from "./source.ts";
 
-/** The planner cannot pause, so it tries no more branches after this much work (about 50 ms). */
+/**
+ * The planner cannot yield to the event loop, so it tries no more branches after this much work
+ * (about 50 ms).
+ */
 const WORK_MAX = 1_000_000;
 /** The maximum number of cursors that a merge keeps open. */
 const MERGED_MAX = 200;
@@ -62,7 +65,8 @@ export class SourceFinder {
     for (const rules of this.#indexes) {
       const first = rules.index.fields[0]?.path;
       const isBounded = all.some(({ path }) => path === first);
-      // A sparse or partial index leaves out documents even without bounds.
+      // Also consider a sparse or partial index that starts with the sort field, because it
+      // excludes documents even without a condition on that field.
       const isSorting = lacksDocuments(rules) && wanted.sort?.[0]?.path === first;
       if (isBounded || isSorting) paths.push(...indexPaths(rules, wanted));
     }
@@ -174,7 +178,8 @@ function lacksDocuments(rules: IndexRules | undefined): boolean {
  */
 function supersedes(path: AccessPath, other: AccessPath): boolean {
   if (lacksDocuments(other.rules) || servesSort(other) > servesSort(path)) return false;
-  // Ranges over truncated keys are wider than their conditions.
+  // An index with truncated keys supersedes no other, because its ranges are wider than its
+  // conditions.
   if (path.rules?.index.hasLongKeys === true) return false;
   return (
     [...other.bounding, ...other.checked].every((each) => path.bounding.includes(each)) &&

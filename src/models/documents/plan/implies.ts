@@ -89,7 +89,8 @@ function isIn(value: BsonValue, operator: Compare["operator"], wanted: Compare):
   if (isDocument(value) || Array.isArray(value)) return false;
   if (classOfType(bsonTypeOf(value)) !== classOfType(bsonTypeOf(wanted.value))) return false;
   const order = compareValues(value, wanted.value);
-  // NaN is the smallest number in the order, but no comparison with another number matches it.
+  // Return false if only one value is NaN. NaN sorts below all numbers, but no comparison with
+  // another number matches it.
   if (order !== 0 && [value, wanted.value].some((each) => areEqual(each, Number.NaN))) return false;
   switch (wanted.operator) {
     case "eq":

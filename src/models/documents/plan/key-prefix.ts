@@ -1,6 +1,6 @@
 /**
- * Encodes only the start of a large value's key. An index stores no more than that, and the planner
- * cannot pause to encode the whole value.
+ * Encodes only the start of a large value's key. An index stores no more than that, and encoding
+ * the whole value during planning would block the event loop.
  */
 import type { Key } from "../../../base/key.ts";
 import { isDocumentOrArray } from "../../../bson/compare.ts";

@@ -45,12 +45,12 @@ export interface KeyField {
 
 /**
  * The maximum number of values of an $in or $or to sort. More would block too long, as the planner
- * cannot pause.
+ * cannot yield to the event loop.
  */
 const POINTS_MAX = 50_000;
 /** The maximum total key length of collated strings, arrays and documents, which encode slowly. */
 const SLOW_KEYS_LENGTH_MAX = 1_048_576;
-/** The cost of creating and sorting one range, in work units. */
+/** The cost of creating and sorting one range, in `workMeter` units. */
 export const RANGE_WORK = 20;
 
 const undefinedKey = orderedKey(undefinedValue);
@@ -119,7 +119,8 @@ function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | un
     if (slowLength > SLOW_KEYS_LENGTH_MAX) return undefined;
     if (!isCollationIndependent(value) && (skipsText || collation !== undefined)) {
       if (collation === undefined || typeof value !== "string") return undefined;
-      // A collation key cannot be computed from a prefix of the string.
+      // Give up on a very long string, because a collation key cannot be computed from just a
+      // prefix.
       if (value.length > FOLDED_LENGTH_MAX) return undefined;
       checkCombiningMarks(value);
       slowLength += value.length;
@@ -130,13 +131,14 @@ function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | un
     const key = keyOf(value);
     keys.add(key);
     if (isArray(value) || isDocument(value)) slowLength += key.length;
-    // An empty array has a key of its own, and any other array is found by its first element.
+    // To find a field that equals an array, also look up the array's first element. An empty array
+    // is indexed as undefined.
     if (isArray(value) && !isScalar) {
       isExact = false;
       keys.add(value[0] === undefined ? undefinedKey : keyOf(value[0]));
     }
-    // On a dotted path, an array element that is not a document is indexed as null but does not
-    // match.
+    // Null is not exact on a dotted path, where an array element that is not a document is indexed
+    // as null but does not match.
     if (value === null && !isScalar && field.isTopLevel !== true) isExact = false;
   }
   const ranges = [...keys].sort(compareKeys).map(point);
@@ -212,7 +214,8 @@ function rangeOf(
   const typeClass = classOfType(bsonTypeOf(value));
   const isEdge = typeClass === typeClasses.minKey || typeClass === typeClasses.maxKey;
   const isOrdered = !isArray(value) && !isEdge && typeClass !== typeClasses.undefined;
-  // Index keys do not sort in collation order.
+  // Give up if the value has no usable order or a collation affects it, because index keys do not
+  // sort in collation order.
   if (!isOrdered || (isCollated(field) && !isCollationIndependent(value))) return undefined;
   const isInclusive = operator === "gte" || operator === "lte";
   if (value === null) return isInclusive ? pointsOf([null], field) : never;
@@ -260,7 +263,8 @@ function literalStart({ pattern, options }: BsonRegex): string {
   let isEscaped = false;
   for (const letter of pattern.slice(1)) {
     if (isEscaped ? /[\w\s]/.test(letter) : letter !== "\\" && special.test(letter)) {
-      // The prefix of "ab*" and of "ab\E*" is only "a".
+      // Drop the last letter if a quantifier may apply to it: the prefix of "ab*" and of "ab\E*" is
+      // only "a".
       if (isEscaped || "?*{(".includes(letter)) letters.pop();
       break;
     }
@@ -271,7 +275,8 @@ function literalStart({ pattern, options }: BsonRegex): string {
 }
 
 function classRanges(classes: readonly number[], field: KeyField): KeyRanges | undefined {
-  // An array is indexed by its elements, and an empty array as undefined.
+  // Give up on the types array and undefined if the field can have arrays, because an array is
+  // indexed by its elements, and an empty array as undefined.
   const hasArrays = classes.includes(typeClasses.array) || classes.includes(typeClasses.undefined);
   if (hasArrays && field.isScalar !== true) return undefined;
   const ranges = classes.map((each) => point(keyU8(each)));

@@ -1,4 +1,7 @@
-/** A lane tracks the read position and statistics of one candidate source in a race (race.ts). */
+/**
+ * Reads one of a query's competing sources of candidate documents, and tracks its position and
+ * statistics. race.ts compares the sources.
+ */
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { Fifo } from "../../../base/fifo.ts";
 import { compareKeys } from "../../../base/key.ts";

@@ -33,7 +33,7 @@ export const STEP_ROWS = 128;
 const FIRST_ENTRIES = 16;
 /** Read-ahead continues until a source has read this many times the rows of the shortest source. */
 const LONGER_MAX = 3;
-/** After this many documents, the race stops switching sources and need not remember more ids. */
+/** After this many documents, the query stops switching sources and need not remember more ids. */
 const REMEMBERED_MAX = 200_000;
 
 export interface RacePlan extends RaceLaneOptions {
@@ -45,7 +45,10 @@ export interface RacePlan extends RaceLaneOptions {
 }
 
 export interface RaceHost extends ReadContext {
-  /** Yields the document if it matches, after any pauses that the filter needs. */
+  /**
+   * Yields the document if it matches. A slow filter first yields undefined, to let the event loop
+   * run.
+   */
   readonly examine: (idKey: Key) => Steps<Buffer>;
   readonly sort: (documents: Steps<Buffer>) => Steps<Buffer>;
 }
@@ -54,16 +57,22 @@ export class SourceRace {
   readonly #plan: RacePlan;
   readonly #host: RaceHost;
   readonly #lanes: readonly RaceLane[];
-  /** The fallback lane in sort order. It is never read ahead, because it has all documents. */
+  /**
+   * The reader of the fallback source, which is in sort order. It is never read ahead, because it
+   * has all documents.
+   */
   readonly #inOrder: RaceLane | undefined;
-  /** The lanes whose read-ahead has reached the end, shortest first. */
+  /** The source readers whose read-ahead has reached the end, shortest first. */
   readonly #ended: RaceLane[] = [];
   /** The documents that were examined, and whether they matched. */
   readonly #seen = new Map<Key, boolean>();
-  /** The number of entries that may still be read before the race falls back to sorting. */
+  /** The number of entries that may still be read before the query falls back to sorting. */
   #orderedReadBudget = Number.POSITIVE_INFINITY;
   #steps = 0;
-  /** The number of read-ahead entries per source that non-matching documents have earned so far. */
+  /**
+   * The number of entries per source that may be read ahead so far. It grows with each document
+   * that does not match.
+   */
   #credited = 0;
 
   constructor(plan: RacePlan, host: RaceHost) {
@@ -94,7 +103,8 @@ export class SourceRace {
   }
 
   #start(entries: number): void {
-    // Often the first source has a single entry, and the others need no cursor.
+    // Read two rows of the first source before the others. It often has a single entry, and the
+    // other sources then need no cursor.
     const [first] = this.#lanes;
     if (first !== undefined && (first.readAhead() || first.readAhead())) this.#noteEnd(first);
     for (let count = 0; count < entries && this.#ended.length === 0; count++) this.#readAhead(1);
@@ -144,8 +154,8 @@ export class SourceRace {
   };
 
   /**
-   * Returns whether to sort a lane's entries now. An ordered source may reach the limit first, so
-   * it is first allowed to examine as many documents as the sort would read.
+   * Returns whether to sort a source's buffered entries now. An ordered source may reach the limit
+   * first, so it is first allowed to examine as many documents as the sort would read.
    */
   readonly #isWorthSorting = (lane: RaceLane): boolean => {
     if (!lane.isSortable) return false;
@@ -174,8 +184,8 @@ export class SourceRace {
   }
 
   /**
-   * Returns whether the id is missing from the remainder of an ended lane. Such a document either
-   * cannot match or has already been handled.
+   * Returns whether the id is missing from the remaining entries of a source that was read to its
+   * end. Such a document either cannot match or has already been handled.
    */
   #isExcluded(idKey: Key): boolean {
     return this.#ended.some(({ rest }) => rest?.has(idKey) === false);
@@ -195,13 +205,15 @@ export class SourceRace {
     const [shortest] = this.#ended;
     if (shortest === undefined || !lane.canReadAhead) return lane.canReadAhead;
     if (lane.rows <= LONGER_MAX * shortest.rows + FIRST_ENTRIES) return true;
-    // The source with the fewest rows need not have the fewest candidates.
+    // Keep reading a source that yields few candidates, because the source with the fewest rows
+    // need not have the fewest candidates.
     return mayBeShorter(lane, shortest);
   }
 
   #noteEnd(lane: RaceLane): void {
     if (this.#ended.push(lane) > 1) return;
-    // Reading twice the lane's entries costs about half as much as sorting its documents.
+    // With a limit, read up to twice this source's entry count in sort order before falling back to
+    // sorting. That costs about half as much as sorting its documents.
     this.#orderedReadBudget = this.#plan.hasLimit ? 2 * lane.buffered.size : 0;
   }
 

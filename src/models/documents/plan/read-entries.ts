@@ -9,7 +9,7 @@ import type { RowRange } from "../rows.ts";
 import type { AccessPath, EntryCheck } from "./access-path.ts";
 import { prefixEnd } from "./key-ranges.ts";
 
-/** Opening a new cursor costs about as much as reading this many rows. */
+/** The number of rows that take about as long to read as seeking with a new cursor. */
 const SEEK_ROWS = 8;
 
 /** The numbers of index keys and documents examined, which explain reports. */
@@ -34,7 +34,8 @@ export interface CandidateEntry {
 
 /**
  * A stream of index entries with about one item per row read. An item is undefined if its row
- * yields no candidate, which lets the consumer count the work and decide when to pause.
+ * yields no candidate, which lets the consumer count the work and decide when to yield to the event
+ * loop.
  */
 export type CandidateEntries = Iterable<CandidateEntry | undefined>;
 
@@ -123,7 +124,7 @@ function check(row: Key, { fields, checks, order }: AccessPath): true | Key {
     const next = nextRange(key, each, order === "reverse");
     if (next === true) {
       if (each.test?.(isDescending ? invertedKey(key) : key) !== false) continue;
-      // All entries with this value fail the test.
+      // Seek past all entries with this field value, because they all fail the same test.
       const rejected = row.slice(0, from + key.length);
       return order === "reverse" ? rejected : prefixEnd(rejected);
     }

@@ -114,7 +114,9 @@ function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
   const head = documentRowPrefix(scan.bucketId);
   const { filter, counts } = scan;
   let steps = 0;
-  /** The result of where() for the row that the view has just returned. */
+  /**
+   * The filter's result for the row that was read last, as recorded by the `where` callback below.
+   */
   let outcome: boolean | typeof unfinished | undefined;
   let isPauseDue = false;
   const where = (value: Uint8Array): boolean => {

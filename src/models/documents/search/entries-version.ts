@@ -1,7 +1,7 @@
 /**
  * The definition of a text or geo index records the version of the code that wrote its entries. The
- * index is rebuilt if that version differs from the running code or is missing, as in releases that
- * stored no entries.
+ * index is rebuilt if that version differs from the running code or is missing, as in software
+ * versions that stored no entries.
  */
 import type { BsonDocument } from "../../../bson/types.ts";
 import { CELLS_VERSION } from "../../../mql/filter/geo/cell-space.ts";

@@ -151,7 +151,8 @@ export function isLeafCell(cell: CellId): boolean {
 /** Returns the merged key ranges of these cells, their descendants and their ancestors. */
 function overlappingRanges(cells: readonly CellId[], space: CellSpace): readonly RowRange[] {
   const { cellid } = loadS2();
-  // The root cell also holds geometries that lie in no cell.
+  // If there is a single root cell, always include it, because it also indexes the geometries that
+  // lie in no cell.
   const larger = new Set(space.roots.length === 1 ? space.roots : []);
   for (const cell of cells) {
     const last = Math.min(cellid.level(cell) - 1, space.shapeLevelMax);

@@ -35,7 +35,10 @@ export interface NearSearch {
 export interface NearScan {
   readonly view: ReadView;
   readonly bucketId: number;
-  /** Yields the document if it matches, after any pauses that the filter needs. */
+  /**
+   * Yields the document if it matches. A slow filter first yields undefined, to let the event loop
+   * run.
+   */
   readonly examine: (idKey: Key) => Steps<Buffer>;
   readonly distanceOf: (document: Buffer) => number | undefined;
   readonly counts: { keys: number };

@@ -49,7 +49,7 @@ export interface VectorSearch {
   readonly definition: VectorDefinition;
   /** Whether the index rows are complete. During a build, vectors are read from the documents. */
   readonly hasRows: boolean;
-  /** The query vector, as returned by prepared(). */
+  /** The query vector, as returned by prepareVector(). */
   readonly vector: Float32Array;
   readonly count: number;
   /** The minimum score of a result. */
