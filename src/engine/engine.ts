@@ -104,8 +104,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   /** Routes calls to other shards. It is set only while this engine is one of several shards. */
   shards: OtherShards | undefined;
   /**
-   * Closes the listeners of open() with `listen`. It runs after handlers have finished, because
-   * they may depend on remote clients.
+   * Closes the network listeners that open() started for its `listen` option. It runs after event
+   * handlers have finished, because they may depend on remote clients.
    */
   closeListeners: (() => Promise<void>) | undefined;
   readonly #services: EngineServices;
@@ -145,7 +145,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     this.monitors = services.monitors;
     this.webhooks = services.webhooks;
     this.limits = services.limits;
-    // This comes last, because background work calls back into the engine.
+    // Start the services last, because their background work calls back into the engine.
     services.start();
   }
 
@@ -292,7 +292,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   }
 
   /**
-   * Returns true if the delivery is in progress on this shard, so that eventsIn() can settle it.
+   * Returns true if the delivery is in progress on this shard, so that it can be acknowledged or
+   * rejected through eventsIn().
    */
   isOpenDelivery(deliveryId: string): boolean {
     const delivery = this.#model.dispatcher.open.find(deliveryId);

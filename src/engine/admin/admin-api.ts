@@ -26,7 +26,9 @@ export interface CompactResult {
 
 export interface AdminApi {
   readonly nodeId: string;
-  /** The tick interval and the number of slots of the timing wheel. */
+  /**
+   * The tick interval and slot count of the timing wheel, the scheduler's circular array of timers.
+   */
   readonly wheel: { readonly tickMs: number; readonly slots: number };
   logStatus(): Promise<LogStatus>;
   /**

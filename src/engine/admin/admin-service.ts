@@ -41,7 +41,7 @@ export class AdminService implements AdminApi {
 
   /**
    * Reads every row to verify its checksum, and rejects with CORRUPTION on a mismatch. Resolves to
-   * false if `shouldContinue` stopped the scan early.
+   * false if `goesOn` returned false, which stops the scan early.
    */
   readAllRows(goesOn: () => boolean): Promise<boolean> {
     const { shard } = this.#parts;

@@ -27,7 +27,7 @@ export const unimplementedCommands: ReadonlySet<string> = new Set(
     .split(/\s+/),
 );
 
-/** Commands and @categories that exist now but were missing from an earlier release. */
+/** Commands and @categories that exist now but were missing from an earlier CronosDB version. */
 const laterCommands: ReadonlySet<string> = new Set(
   `
   @hyperloglog pfadd pfcount pfmerge sort sort_ro swapdb
@@ -62,14 +62,14 @@ export const unimplementedCategories: ReadonlySet<string> = new Set(["geo"]);
 export function isNoOpRule(rule: string): boolean {
   const target = rule.slice(1);
   if (target.startsWith("@")) return unimplementedCategories.has(target.slice(1));
-  // A Redis rule can also name a first argument, as in "+debug|object".
+  // Keep only the part before "|", since a rule can also name a first argument: "+debug|object".
   const [command = ""] = target.split("|");
   return unimplementedCommands.has(target) || unimplementedCommands.has(command);
 }
 
 /**
- * Returns true if the rule has no effect, or had none in an earlier release. A user restricted only
- * by such rules was an administrator in that release and must remain one after an upgrade.
+ * Returns true if the ACL rule has no effect, or had none in an earlier CronosDB version. A user
+ * restricted only by such rules was an administrator then, and must remain one after an upgrade.
  */
 export function wasNoOpRule(rule: string): boolean {
   return isNoOpRule(rule) || laterCommands.has(rule.slice(1));

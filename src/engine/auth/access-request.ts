@@ -14,8 +14,9 @@ export interface RequestedCommand {
    */
   readonly rules?: readonly string[];
   /**
-   * The categories of other commands that together have the same effect. If only an @all rule
-   * matches this command, the rules for these categories decide.
+   * The ACL categories of the commands that, combined, do the same as this command (one list per
+   * command). If no rule but @all matches this command, the rules for these categories decide
+   * whether it is allowed.
    */
   readonly amountsTo?: readonly (readonly string[])[];
   /** If true, a rule for the parent command does not apply to this subcommand. */
@@ -39,7 +40,10 @@ export interface AccessRequest extends RequestedCommand {
   /** True if the request names no topic but modifies all topics. */
   readonly changesAllTopics?: boolean;
   readonly keys: readonly string[];
-  /** Key patterns also apply to topics; only error messages distinguish them. */
+  /**
+   * True if `keys` holds topic names. Key patterns apply to both, so this only affects error
+   * messages.
+   */
   readonly keysAreTopics?: boolean;
   /** Whether the request reads, and whether it writes, `keys` and `ranges`. */
   readonly reads: boolean;

@@ -63,7 +63,10 @@ export interface AccessState extends AclRules {
   readonly namespaces: readonly string[];
   /** The namespace for requests that do not specify one. Defaults to "global". */
   readonly home?: string;
-  /** Set on the default user if the server that ran last had a password configured for it. */
+  /**
+   * Set on the default user if the server was last started with a password for it, so that a later
+   * start without one can be detected.
+   */
   readonly hadPassword?: boolean;
   /** Permissions on time series. If omitted, only an unrestricted user can access time series. */
   readonly series?: SeriesPermissions;
@@ -90,7 +93,9 @@ export const unrestrictedUserState: AccessState = Object.freeze({
   namespaces: ["*"],
 });
 
-/** The command that selects a key of an ordered map. */
+/**
+ * The ACL description of ZGETKEY, which finds the key at or next to a given key in an ordered map.
+ */
 const getKey: RequestedCommand = { command: "zgetkey", categories: ["read", "zmap", "fast"] };
 
 export class Access {
@@ -98,8 +103,8 @@ export class Access {
   /** True if every request is allowed, so that permission checks can be skipped. */
   readonly isUnrestricted: boolean;
   /**
-   * True if the user is restricted at most by rules that had no effect in earlier releases. See
-   * wasNoOpRule().
+   * True if the user has no restrictions, apart from rules that had no effect in earlier CronosDB
+   * versions. See wasNoOpRule().
    */
   readonly isAdministrator: boolean;
   readonly roles: RolePermissions;
@@ -186,8 +191,8 @@ export class Access {
 
   /** Returns the rule sets whose key patterns apply to a command that is already authorized. */
   #setsFor(command: RequestedCommand): readonly RuleSet[] {
-    // If the user has no namespace rules, a role must have allowed the command. Roles cover all
-    // keys.
+    // Use the roles' rule sets, which cover all keys: for a user without namespace rules, only a
+    // role can have allowed the command.
     if (this.state.namespaces.length === 0 && this.state.roles) return this.roles.setsFor(command);
     return this.#sets.length === 1 ? this.#sets : this.#sets.filter((set) => set.mayRun(command));
   }

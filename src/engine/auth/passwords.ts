@@ -18,7 +18,10 @@ const WRONG_MAX = 10_000;
 const SECRET_BYTES = 32;
 /** The number of passwords hashed concurrently, which is half of Node's thread pool. */
 const THREADS = 2;
-/** The queue owner for hashing caused by user administration. Other owners are client addresses. */
+/**
+ * The task queue's owner name for hashing passwords when a user is changed. Logins are queued under
+ * the client's address instead.
+ */
 const changes = "changes of users";
 const none: readonly string[] = [];
 const decoySalt = "A".repeat(22);
@@ -61,8 +64,8 @@ export class PasswordVerifier {
   }
 
   /**
-   * Verifies the password and caches the result for known(). Returns undefined if the password is
-   * already known to be wrong.
+   * Verifies the password and caches the result for cachedMatch(). Returns undefined if the
+   * password is already known to be wrong.
    */
   check({ name, sha256, stored = none, client }: LoginAttempt): Promise<void> | undefined {
     const login = this.#keyedHash(`${sha256}${name}`);
@@ -79,8 +82,8 @@ export class PasswordVerifier {
   }
 
   /**
-   * Returns `stored` with each hash that matches one of the `given` SHA-256 values replaced by that
-   * value.
+   * Returns a copy of `stored` in which the scrypt hash of each `given` password is replaced by
+   * that password's SHA-256. `given` holds SHA-256 values.
    */
   async reveal(stored: readonly string[], given: readonly string[]): Promise<readonly string[]> {
     let revealed = stored;

@@ -110,7 +110,8 @@ export class RolePermissions {
       const acts =
         name === "userAdmin" && database === ADMIN_DATABASE ? "userAdminAnyDatabase" : name;
       const rules = new RuleSet({ commands: commandsOfRole(acts), keys: allKeys, channels: [] });
-      // Users belong to the server, so requests about them name no namespace.
+      // Do not restrict userAdmin to its database: users belong to the server, so requests about
+      // them name no namespace.
       const isLocal = databaseRoles.has(name) && name !== "userAdmin";
       return [rules, isLocal ? database : undefined] as const;
     });

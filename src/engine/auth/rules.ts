@@ -180,7 +180,8 @@ function setRule(rules: AclRules, rule: string, names: AclCommandCatalog): Parti
 /** Parses a selector of the form "(rule …)". A selector starts with no permissions. */
 function selectorOf(text: string, names: AclCommandCatalog): AclRules {
   if (!text.endsWith(")")) throw new RuleFault("Syntax error");
-  // Redis strips quotes and stops at a NUL. Keeping them in a pattern would match different keys.
+  // Reject quotes and NULs. Redis strips quotes and stops at a NUL, so the same pattern would match
+  // different keys here.
   if (/["'\0]/.test(text)) {
     throw new RuleFault("Syntax error: a selector must have no quotes or null characters");
   }
@@ -282,8 +283,8 @@ function withCommand(
     return !names.isWithin?.(names.takesFirstArgument?.(command) ? command : other, category);
   });
   const [first = ""] = others;
-  // After "+@all", further "+" rules are redundant until something is denied. The reverse holds for
-  // "-@all".
+  // Drop a "+" rule that follows "+@all" with no "-" rule in between, since it is redundant.
+  // Likewise drop a "-" rule after "-@all".
   const isAlike = /^.@all$/.test(first) && others.every((each) => each[0] === first[0]);
   return isAlike && rule[0] === first[0] ? [first] : [...others, rule];
 }

@@ -85,7 +85,10 @@ export class Users {
   readonly changes: AuditLog;
   /** The login sessions of browsers. */
   readonly logins: Logins;
-  /** The server's externally reachable address, if it must not run without a password. */
+  /**
+   * The address at which other machines can reach the server. While it is set, the default user's
+   * password cannot be removed.
+   */
   publicAddress: string | undefined;
   readonly #shard: Shard;
   readonly #random: Random;
@@ -157,8 +160,8 @@ export class Users {
   }
 
   /**
-   * Marks this instance as a replica of another process's users. `given` is that process's
-   * `givenDefault`.
+   * Makes this instance mirror the users of another process. `given` is the default user's state
+   * there if its password is configured rather than stored (see `givenDefault`).
    */
   follow(given: AccessState | undefined): void {
     const before = this.default.access.state;
@@ -177,7 +180,7 @@ export class Users {
 
   #remove(name: string): void {
     const before = this.#accounts.get(name)?.access.state ?? newUserState;
-    // Code that still holds the Account object must have no permissions left.
+    // Remove all permissions before deleting, because other code may still hold the Account object.
     const account = this.#set(name, newUserState);
     this.#accounts.delete(name);
     this.#notify({ account, isDeleted: true, before });
@@ -278,7 +281,7 @@ export class Users {
       noPassword: false,
       passwords: [passwordHash(password)],
     });
-    // Clients that connected without a password lose the default user's permissions.
+    // Notify listeners, so that clients that connected without a password lose their permissions.
     this.#notify({ account: this.default, isDeleted: false, before: state });
   }
 
@@ -481,7 +484,7 @@ export class Users {
   async #store(name: string, state: AccessState): Promise<Account> {
     const value = Buffer.from(JSON.stringify(state));
     await this.#shard.execute((tx) => {
-      // It must be possible to disable a compromised account even when the disk is full.
+      // Use reserved disk space, so that a compromised account can be disabled even on a full disk.
       tx.useReserve(RESERVE_BYTES);
       tx.put(prefix + name, value);
     });

@@ -66,7 +66,7 @@ export class AppendedFile {
     await this.#writing;
     if (this.#filled === 0) return;
     this.#writing = this.#file.write([this.#filling.subarray(0, this.#filled)], this.#position);
-    // The next call reports the error.
+    // Prevent an unhandled rejection. The error is thrown later, when `#writing` is awaited.
     this.#writing.catch(() => {});
     this.#position += this.#filled;
     [this.#filling, this.#other] = [this.#other, this.#filling];

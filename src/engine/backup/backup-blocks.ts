@@ -73,7 +73,7 @@ export class BlockEncoder {
     head.writeUInt32LE(content.length, 4);
     head.writeUInt32LE(kinds[block.kind], 8);
     const crc = crc32(head.subarray(4), this.#chain);
-    // zlib resets the checksum if it gets an empty buffer with a null pointer.
+    // Skip crc32() for empty content: zlib resets the checksum if a buffer has a null pointer.
     this.#chain = content.length === 0 ? crc : crc32(content, crc);
     head.writeUInt32LE(this.#chain, 0);
     return [head, content];

@@ -39,8 +39,8 @@ export interface HeldShardLog<Log> {
 }
 
 /**
- * Opens a log for reading up to the cut. It is called just before the log is copied, because the
- * log may have been trimmed since the cut was chosen.
+ * Opens a shard's log for reading up to the backup's end point (the cut). It is called just before
+ * the log is copied, because the log may have been trimmed since that point was chosen.
  */
 export type ReadLogToCut = () => Promise<{
   /** The index of the oldest record still in the log. */
@@ -57,7 +57,10 @@ export interface ShardLogs<Log> {
   release(log: Log): Promise<void> | void;
   /** Reads the store from another node. Returns undefined if it is in the local data directory. */
   remoteStore?(log: Log): StorePieces | undefined;
-  /** Chooses a consistent cut that includes every write acknowledged so far. */
+  /**
+   * Chooses where each shard's log ends in the backup, so that the shards are consistent and every
+   * write acknowledged so far is included.
+   */
   cut(all: readonly HeldShardLog<Log>[]): Promise<readonly ReadLogToCut[]>;
   /** Returns the current numbers of all shards except the meta shard. */
   further(): Promise<readonly number[]>;
@@ -78,8 +81,8 @@ export async function* shardedBackupBlocks<Log>(
       const after = ends[at]?.index;
       const log = await logs.hold(shard, after);
       held.push(log);
-      // No record is required: a log that ends before the previous backup is a different log, not a
-      // damaged one.
+      // An incremental backup sets `needed` to 0, so that a log which ends before the previous
+      // backup is reported as a different log rather than a damaged one.
       if (after !== undefined) all.push({ log, after, needed: 0 });
       else {
         yield { kind: "shard", shard };

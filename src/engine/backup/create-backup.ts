@@ -81,7 +81,8 @@ async function* databaseBlocks(
       return yield* logBlocks(segments, parts, { after: min, needed: max });
     }
     const [first = 0] = segments.indexes;
-    // No record is required: a log that ends before `since` is not damaged, but a different log.
+    // Pass `needed: 0`, so that a log which ends before `since` is reported as a different log
+    // rather than a damaged one.
     const blocks = logBlocks(segments, parts, { after: since.index, needed: 0 });
     yield* incrementalBlocks(blocks, { first, since });
   } finally {
@@ -96,7 +97,8 @@ async function* databaseBlocks(
 async function* nodeBlocks(dataDir: string, parts: BackupParts): AsyncGenerator<BackupBlock, void> {
   const { position } = await readShutdownPosition(parts.disk, dataDir);
   const { min, max } = yield* storeFileBlocks(dataDir, parts.disk);
-  // The node may have been started meanwhile.
+  // Read the shutdown position again, to detect a node that was started while its files were
+  // copied.
   const after = await readShutdownPosition(parts.disk, dataDir);
   if (min !== position.index || max !== position.index || after.position.index !== min) {
     throw new CronosError("CONFLICT", `The node in ${dataDir} was started meanwhile`);

@@ -23,7 +23,7 @@ export class GrowingStreamLog implements GrowingLog {
   readonly #knownIndex: () => Promise<number>;
   #extent: LogExtent | undefined;
 
-  /** `knownIndex` returns the index of the newest record that this node knows of. */
+  /** `heard` returns the index of the newest log record that this node knows of. */
   constructor(stream: ShardStream, clock: Clock, heard: () => Promise<number>) {
     this.#stream = stream;
     this.#clock = clock;

@@ -23,7 +23,7 @@ const emptyLogPosition: LogPosition = { index: 0, chain: 0, time: 0, epoch: epoc
 
 /** The range of records that the log currently contains. */
 export interface LogExtent {
-  /** The stream's runs of valid records, or undefined if the stream is new. */
+  /** The ranges of valid records in the NATS stream, or undefined if the stream is new. */
   readonly runs: FencedRuns | undefined;
   /** The newest record. Its time and epoch are 0 if it predates the stream. */
   readonly head: LogPosition;
@@ -48,7 +48,8 @@ export async function readLogExtent(
         return { runs: await loadFencedRunsFromTail(stream, clock, tail), head, time };
       problem = `it ends with record ${index}, before ${known}`;
     } catch (error) {
-      // OUT_OF_RANGE means that the log was trimmed during the read.
+      // Poll again after a temporary error. OUT_OF_RANGE means that the log was trimmed during the
+      // read.
       const mayPass = isCronosError(error, "UNAVAILABLE") || isCronosError(error, "OUT_OF_RANGE");
       if (!mayPass) throw error;
       problem = error.message;
@@ -66,7 +67,8 @@ export async function* nodeLogBlocks(
   { after, needed, to }: { readonly after: number; readonly needed: number; readonly to: number },
 ): AsyncGenerator<BackupBlock, void> {
   const { runs, head, time } = extent;
-  // The stream may still be empty if an existing database was moved into the cluster.
+  // Default to the head's position in case no record is read. The stream can still be empty after
+  // an existing database was moved into the cluster.
   let before = head.index === to ? head : emptyLogPosition;
   let last = before;
   async function* bytes(): AsyncGenerator<Uint8Array, void> {

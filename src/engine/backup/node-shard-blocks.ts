@@ -21,7 +21,10 @@ import type { BackupParts } from "./record-blocks.ts";
 
 export interface NodeShard {
   readonly shard: number;
-  /** See ClusterNode.holdLog(). A backup calls this repeatedly to learn the newest record. */
+  /**
+   * Prevents trimming of the shard's log; see ClusterNode.holdLog(). A backup also calls this
+   * repeatedly to learn the newest record.
+   */
   readonly holdLog: (after?: number) => Promise<HeldLog>;
 }
 
@@ -90,7 +93,8 @@ class StreamLog extends GrowingStreamLog {
 
   async upTo(to: number, time: number): ReturnType<ReadLogToCut> {
     const extent = { ...(await readLogExtent(this.#held, this.#clock, to)), time };
-    // If the log ends before the previous backup, its last record identifies it as a different log.
+    // Start no later than the log's end. A log that ends before the previous backup is then
+    // recognized as a different log by its last record.
     const after = Math.min(this.#after, to);
     const source = { log: this.#held, clock: this.#clock, extent };
     const blocks = nodeLogBlocks(source, { after, needed: this.#needed, to });

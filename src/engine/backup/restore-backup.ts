@@ -56,7 +56,8 @@ export async function restoreBackup(
     return { ...summary, last, until: at ?? summary.until };
   } catch (error) {
     await directory.close().catch(() => {});
-    // The directory was empty before. If emptying it fails too, the first error matters more.
+    // Delete the partial restore, which is safe because the directory started empty. A cleanup
+    // error is ignored, so that the original error is reported.
     await parts.empty?.(to).catch(() => {});
     throw error;
   }

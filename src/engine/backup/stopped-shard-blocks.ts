@@ -24,7 +24,7 @@ export async function stoppedShardBlocks(
     hold: async (shard) => shard,
     release: () => {},
     async cut(all) {
-      // The node may have been started meanwhile.
+      // Read the shutdown positions again, to detect a node that was started during the backup.
       const now = await recordedCut(disk, dataDir, further);
       return all.map(({ log: shard, after, needed }) => {
         const last = must(before[shard]);

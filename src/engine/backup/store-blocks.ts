@@ -46,7 +46,7 @@ async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<StorePi
     for (const name of list.names) {
       if (copied.has(name)) continue;
       isWhole = yield* runFileBlocks(`${directory}/${name}`, disk);
-      // The run was merged away, so there is a newer manifest.
+      // A merge has deleted this run file, so start over with the newer manifest.
       if (!isWhole) break;
       copied.add(name);
     }

@@ -41,7 +41,8 @@ export async function finishCopy(disk: Disk, path: string): Promise<void> {
 /** Throws INVALID_ARGUMENT if the directory contains an unfinished copy. */
 export async function refuseUnfinishedCopy(disk: Disk, path: string): Promise<void> {
   if (!(await disk.exists(unfinishedLogPath(path)))) return;
-  // Earlier versions allowed an unfinished copy to be repaired and then used as a database.
+  // Accept a directory that has a log: earlier versions allowed an unfinished copy to be repaired
+  // and then used as a database.
   if ((await findLogDirectory(disk, path)) !== undefined) return;
   if (await disk.exists(`${path}/node`)) return;
   const state = `Directory ${path} has a restore or backup that was not finished`;

@@ -1,6 +1,7 @@
 /**
- * Earlier versions exposed every member of the engine and its clock, and programs may rely on some,
- * such as stats() or monotonic(). The public objects keep them as non-enumerable properties.
+ * Exposes an internal object's members on its public wrapper, as non-enumerable properties. Earlier
+ * versions exposed every member of the engine and its clock, and programs may rely on some, such as
+ * stats() or monotonic().
  */
 
 /**

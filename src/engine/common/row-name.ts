@@ -131,7 +131,7 @@ function seriesRowName(row: Key): string {
 
 /** Makes a name printable: control characters become \xhh, and invalid UTF-8 becomes "?". */
 function printable(name: Key): string {
-  // For a long name, the row key contains only a prefix and a hash.
+  // Treat a long name as truncated, because its row key contains only a prefix and a hash.
   const isCut = name.length >= LONG_NAME_BYTES || name.length > SHOWN_MAX;
   const text = keyToBytes(name.slice(0, SHOWN_MAX)).toString("utf8");
   const readable = text.replaceAll(/[\p{Cc}\ufffd]/gu, (character) => {

@@ -65,7 +65,7 @@ export interface EngineSettings {
    * the reserve.
    */
   readonly diskReserveBytes: number;
-  /** Time series: size of the in-memory points at which they are sealed into blocks. */
+  /** Time series: size of the points in memory at which they are written to immutable blocks. */
   readonly seriesHeadBytes: number;
   /** Time series: maximum number of series per database, or 0 for no limit. */
   readonly seriesPerDatabaseMax: number;

@@ -70,7 +70,7 @@ export class SpillFiles {
         return position;
       },
       read: (position, length) => {
-        // The descriptor of a closed file may have been reused for another file.
+        // Refuse to use a closed file, because its descriptor may now belong to another file.
         if (!this.#open.has(file)) throw new CronosError("CLOSED", `File ${path} was closed`);
         return withCronosErrors(() => readBlock(writer, { path, position, length }));
       },

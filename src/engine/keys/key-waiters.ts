@@ -31,9 +31,9 @@ export interface AwaitedKeys {
 
 export interface KeyWaitRequest<T> extends AwaitedKeys {
   /**
-   * Retries the command on a written key, against the tip (the newest state). Returning a result or
-   * throwing ends the wait. If it returns undefined, it must not have written the key, or it would
-   * be called forever.
+   * Retries the blocked command against the newest state, after `key` was written. Returning a
+   * result or throwing ends the wait. If it returns undefined, it must not have written the key, or
+   * it would be called forever.
    */
   readonly attempt: (key: Key) => T | undefined;
   /** Returns a promise if attempts must be delayed, for example during a client pause. */
@@ -56,8 +56,8 @@ export interface KeyWait<T> {
 
 export interface WatchRequest extends AwaitedKeys, Pick<KeyWaitRequest<unknown>, "noticesRemoval"> {
   /**
-   * True if the remote command may remove elements. Later waiters then wait for each offer to
-   * finish.
+   * True if the command in the other process may remove elements. Later waiters are then served
+   * only after that process has handled its notification.
    */
   readonly isWrite: boolean;
 }
@@ -86,8 +86,8 @@ interface Queue {
   offered?: WeakSet<Waiter> | undefined;
   isOffering?: boolean;
   /**
-   * True if the key was written during an offer. The current round finishes before a new one
-   * starts.
+   * True if the key was written again while another process was being notified. The current pass
+   * over the waiters finishes before a new one starts.
    */
   isOutdated?: boolean;
 }
@@ -146,7 +146,7 @@ export class KeyWaiters {
   serve(): void {
     if (!this.#isDue) return;
     if (this.#namespacesChanged) this.#followNamespaces();
-    // Keys that the attempts write join the end of the set.
+    // This loop also visits keys that the retried commands write, as they are appended to the set.
     for (const queue of this.#ready) {
       this.#ready.delete(queue);
       try {
@@ -231,7 +231,8 @@ export class KeyWaiters {
 
   #attempt(waiter: Waiter, queue: Queue): void {
     const { request } = waiter;
-    // Backpressure is ignored here: an attempt writes little, and later commands would overtake it.
+    // Delay the retry for a client pause or an exclusive transaction, but not for backpressure: a
+    // retry writes little, and later commands would overtake it.
     const held = request.heldBy?.() ?? this.#shard.retryPriorities.exclusive?.ended;
     if (held !== undefined) {
       waiter.isHeld = true;

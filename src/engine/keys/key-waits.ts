@@ -12,7 +12,10 @@ import type { KeyWait } from "./key-waiters.ts";
 import type { Bytes } from "./zmap-api.ts";
 import { keyOf } from "./zmap-scope.ts";
 
-/** Limits how long a server keeps the call of a client that has vanished. */
+/**
+ * The longest single wait. Longer waits are split, so that a server does not keep the call of a
+ * vanished client forever.
+ */
 const POLL_MS_MAX = 30_000;
 
 export interface AwaitedKey {

@@ -44,7 +44,7 @@ export class NamespacesService {
   /** The library's interface, in which each call is a separate transaction. */
   readonly api: NamespacesApi = this.apiFor(() => {});
   readonly #shard: Shard;
-  /** Caches path lookups against the tip (the newest state). */
+  /** Caches the namespace at each path, as of the shard's newest state. */
   readonly #known = new Map<string, SessionNamespace>();
   /** Maps ids to paths. It is built on first use. */
   #paths: ReadonlyMap<number, string> | undefined;
@@ -184,7 +184,10 @@ export class NamespacesService {
     return this.#changing === tx;
   }
 
-  /** Runs `work` as if these ids already had these paths. See assumed-namespace.ts. */
+  /**
+   * Runs `work` as if the namespace ids in `paths` already had those paths. Cross-shard
+   * transactions need this; see assumed-namespace.ts.
+   */
   assuming<T>(paths: ReadonlyMap<number, string>, work: () => T): T {
     if (paths.size === 0) return work();
     this.#assumed = paths;

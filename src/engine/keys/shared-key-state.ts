@@ -46,7 +46,10 @@ export class SharedKeyState implements KeyWatcher {
   readonly #runner: ExpiryRunner;
   readonly #current: NonNullable<SharedKeyStateOptions["current"]>;
   readonly #spaces = new Map<number, KnownSpace>();
-  /** Ids of removed namespaces, whose keys still expire. */
+  /**
+   * The ids of removed namespaces. They are cached because their keys still expire and cause
+   * lookups.
+   */
   readonly #nameless = new Set<number>();
 
   constructor(options: SharedKeyStateOptions) {

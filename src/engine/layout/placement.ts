@@ -1,21 +1,22 @@
 /**
- * Assigns keys and ordered maps to shards. Both use slots and share one version number. Maps have a
- * separate slot table, because older data directories keep all maps on the meta shard.
+ * Assigns keys and ordered maps to shards by hash slot, under one shared version number. Ordered
+ * maps have a separate hash slot table, because older data directories keep them all on the meta
+ * shard.
  */
 import { crc16, SLOT_COUNT } from "../../base/crc16.ts";
 import { shardNumbers, SlotMap } from "../../cluster/slot-map.ts";
 import type { SlotRange, StoredSlotMap } from "../../cluster/slot-map.ts";
 
 export interface StoredPlacement extends StoredSlotMap {
-  /** The slot table of ordered maps. If it is absent, the meta shard has all maps. */
+  /** The hash slot table of ordered maps. If it is absent, they are all on the meta shard. */
   readonly maps?: readonly SlotRange[];
 }
 
 const idBytes = Buffer.alloc(4);
 
 /**
- * Returns the slot of a namespace's ordered map. "global" has slot 0, which stays on the meta
- * shard.
+ * Returns the hash slot of a namespace's ordered map. "global" has hash slot 0, which stays on the
+ * meta shard.
  */
 export function orderedMapSlot(namespaceId: number): number {
   idBytes.writeUInt32BE(namespaceId);

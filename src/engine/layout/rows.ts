@@ -64,7 +64,10 @@ export function decodePlacement(row: Uint8Array | undefined): ShardPlacement {
   return new ShardPlacement(row && readJson<StoredPlacement>(row));
 }
 
-/** Returns true if all keys, ordered maps and points have finished moving to this map version. */
+/**
+ * Returns true if all keys, ordered maps and points have moved to the shards that this version of
+ * the hash slot map assigns them to.
+ */
 export function hasReachedMapVersion(view: ReadView, version: number): boolean {
   const row = view.get(reachedVersionKey);
   return (row === undefined ? 0 : readJson<number>(row)) === version;

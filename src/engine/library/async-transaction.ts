@@ -33,7 +33,10 @@ const checkedEventChanges = withArgumentChecks<RemoteTransactionEvents>(
   remoteEventScopeSignatures,
 );
 
-/** The unchecked operations of a transaction. An omitted namespace means the default namespace. */
+/**
+ * A transaction's operations, without argument validation. An omitted namespace means the default
+ * namespace.
+ */
 export interface TransactionData extends ItemLimit {
   readonly now: number;
   events(namespace?: string): RemoteTransactionEvents;
@@ -52,8 +55,8 @@ export type AsyncTransact = <T>(
 export type TransactionTracker = <T>(transact: () => Promise<T>) => Promise<T>;
 
 /**
- * Builds an async transact(). `openLane` is called once per transaction and serves all its
- * attempts.
+ * Builds an async transact(). `openLane` is called once per transaction, and its result supplies
+ * the connection for every attempt.
  */
 export function asyncTransact(
   openLane: () => ConnectionProvider<CoreTransaction> & { close(): void },

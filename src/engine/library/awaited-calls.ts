@@ -74,7 +74,10 @@ export class AwaitedCalls {
   /** The error of the first operation that failed without being awaited. */
   #failure: { readonly reason: unknown } | undefined;
   #hasReturned = false;
-  /** If the function has caught the first error of a Promise.all(), the others may come later. */
+  /**
+   * True once the transaction function has received an error. Late failures are then expected,
+   * because Promise.all() rejects before its other calls have ended.
+   */
   #hasSeenFailure = false;
 
   /** Tracks a call and returns an equivalent promise that never causes an unhandled rejection. */
@@ -93,7 +96,8 @@ export class AwaitedCalls {
     this.#hasReturned = true;
     while (this.#open.size > 0) {
       await Promise.all(Array.from(this.#open, (one) => one.settled()));
-      // Let a helper that was waiting for these calls make its next one.
+      // Let pending promise callbacks run, because an async helper that awaited these calls may
+      // make another.
       await new Promise<void>(afterPromises);
     }
     if (this.#failure !== undefined) throw this.#failure.reason;

@@ -87,7 +87,9 @@ class LocalConnection implements TransactionConnection<CoreTransaction> {
     return this.#conversation.begin(isExclusive);
   }
 
-  /** The reply cannot be lost, so no token is stored. */
+  /**
+   * Commits without storing a token for outcome lookups, since an in-process reply cannot be lost.
+   */
   commit(): Promise<void> {
     return this.#enqueue(() => this.#conversation.commit());
   }

@@ -126,7 +126,8 @@ export async function runTransaction<Tx, Result>(
       await loan.allDone();
     } catch (error) {
       loan.end();
-      // A client may reject calls before it reports that its connection is lost.
+      // Use the rollback to detect a lost connection, because a client library may reject calls
+      // before it reports the loss.
       const wasLost = !(await connection.rollback());
       if (wasLost || isNotCommitted(error) || isNotLeaderReply(error)) return { failure: error };
       throw error;
@@ -158,7 +159,8 @@ async function beginOn<Tx>(
       await connection.begin(isExclusive);
       return connection;
     } catch (error) {
-      // Beginning fails with a conflict if the process of a shard exits meanwhile.
+      // Retry after a conflict too, which begin() reports if a shard's process exits during the
+      // call.
       const isRefused = isOverloaded(error) || isNotCommitted(error);
       const isPassing = connection === undefined || connection.isLost || isRefused;
       const isLate = clock.monotonic() - start >= retryMs;

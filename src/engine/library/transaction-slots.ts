@@ -1,5 +1,5 @@
 /**
- * Limits the number of concurrent transactions per client. Additional ones wait for a free slot.
+ * Limits the number of concurrent transactions per client. Additional ones wait until one ends.
  *
  * Nesting transactions is an error: the inner one would wait for the outer one or conflict with it,
  * and both would retry endlessly. Both fail, so the mistake is reported even if the inner one is
@@ -34,7 +34,7 @@ export class TransactionSlots {
     this.#free = count;
   }
 
-  /** Calls `run` once a slot is free. */
+  /** Calls `run` once the number of running transactions is below the limit. */
   async use<Result>(run: () => Promise<Result>): Promise<Result> {
     if (this.#free > 0) this.#free--;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));

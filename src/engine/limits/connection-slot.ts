@@ -6,14 +6,14 @@ export class ConnectionSlot {
   #subjects: readonly LimitSubject[] = [];
 
   /**
-   * Slots with the same `connection` count once, as gRPC calls do. By default each slot counts
-   * separately.
+   * Instances with the same `connection`, such as gRPC calls on one socket, count as one
+   * connection. By default each instance counts separately.
    */
   constructor(connection?: unknown) {
     this.#connection = connection ?? this;
   }
 
-  /** Returns the first subject whose connection limit this slot would exceed. */
+  /** Returns the first user, API key or namespace whose limit this connection would exceed. */
   firstFullSubject(subjects: readonly LimitSubject[]): LimitSubject | undefined {
     return subjects.find(({ max, connections, connectionCount }) => {
       const isFull = connectionCount >= (max.connections ?? Infinity);

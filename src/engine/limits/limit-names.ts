@@ -7,7 +7,8 @@ import { CronosError } from "../../base/errors.ts";
 import { invalidField } from "../../base/invalid-argument.ts";
 
 /**
- * The kinds of subject and their singular names. The keys are stored in rows and must not change.
+ * The kinds of subject (anything that can have limits) and their singular names. The keys are
+ * stored in rows and must not change.
  */
 export const subjectKinds = {
   users: "user",
@@ -18,7 +19,7 @@ export const subjectKinds = {
 export type SubjectKind = keyof typeof subjectKinds;
 export const subjectKindNames = Object.keys(subjectKinds) as SubjectKind[];
 
-/** Identifies a subject. The name of an API key has the form "database/key". */
+/** Identifies a user, API key, namespace or database. An API key is named "database/key". */
 export interface SubjectName {
   readonly kind: SubjectKind;
   readonly name: string;

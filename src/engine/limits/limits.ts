@@ -41,11 +41,12 @@ export interface RequestScope extends RequestSender {
 
 export interface LimitedRequest extends RequestScope {
   readonly amounts: RequestAmounts;
-  /** The slot of the request's connection, which is counted from this request on. */
+  /** The request's connection, which counts against connection limits from this request on. */
   readonly slot?: ConnectionSlot | undefined;
   /**
-   * The transaction that the request belongs to. Only a transaction's first use of a rate can be
-   * refused; otherwise one with more requests than a second allows could never finish.
+   * The transaction that the request belongs to. A rate limit can refuse only the first request
+   * that a transaction charges to it; otherwise a transaction larger than one second's allowance
+   * could never finish.
    */
   readonly batch?: object | undefined;
 }
@@ -81,7 +82,7 @@ export class Limits {
   readonly #subjects: LimitSubjects;
   readonly #quotas: Quotas;
   readonly #listeners = new Set<() => void>();
-  /** How often each transaction has used each rate. */
+  /** The number of requests that each transaction has charged to each rate limit. */
   readonly #batches = new WeakMap<object, Map<RateBucket, number>>();
   /** Refusal counts by subject kind and limit. They are kept when a subject is removed. */
   readonly #refusals = new Map<string, number>();
@@ -255,7 +256,8 @@ export class Limits {
     if (database !== undefined) add(subjects.of("databases").get(database));
     for (const namespace of namespaces) {
       const over = subjects.forNamespace(namespace);
-      // Without this check, denied requests could use up another tenant's allowance.
+      // Charge a namespace only if the user may access it, or denied requests could use up another
+      // tenant's allowance.
       if (over.length > 0 && mayEnter(account, namespace)) over.forEach(add);
     }
     return found;

@@ -11,7 +11,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 
 const INTERVAL_MS = 1_000;
-/** A step ends at either limit, which corresponds to about a millisecond. */
+/** The maximum rows and bytes that one measurement step reads. Either takes about a millisecond. */
 const STEP_ROWS = 1_000;
 const STEP_BYTES = 4 * 1024 * 1024;
 
@@ -45,7 +45,7 @@ export class PointStorageMeter {
 
   step(): void {
     const steps = this.#steps ?? this.#measure();
-    // Clearing this first makes the measurement restart if the step throws.
+    // Clear `#steps` first, so that the measurement restarts if the step throws.
     this.#steps = undefined;
     if (steps.next().done !== true) this.#steps = steps;
   }
@@ -60,7 +60,8 @@ export class PointStorageMeter {
   }
 
   /**
-   * Blocks are read first, so points sealed meanwhile are missed once rather than counted twice.
+   * Sums the sizes in steps. Blocks are read before chunks, so points that move from a chunk to a
+   * block meanwhile are missed once rather than counted twice.
    */
   *#measure(): Generator<void, void> {
     const { shard, clock } = this.#parts;

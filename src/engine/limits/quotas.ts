@@ -117,7 +117,7 @@ export class Quotas {
     this.#uses = new Map(namespaces.map((subject) => [subject, this.#useOf(subject)]));
     const rows = [...this.#uses.values()].flatMap((use) => use.rows ?? []);
     this.#owners = namespaces.length === 0 ? undefined : this.#newOwners();
-    // The guard is needed even without storage quotas, because it detects new namespaces.
+    // Install the write check even without storage quotas, because it also detects new namespaces.
     shard.guard = namespaces.length === 0 ? undefined : (operation) => this.#checkRows(operation);
     model.onStored = namespaces.length === 0 ? undefined : (events) => this.#checkEvents(events);
     const databases = [...this.#subjects.of("databases").values()];
@@ -207,7 +207,8 @@ export class Quotas {
 
   #checkEvents({ view, namespaceId, pending, bytes, isMoved = false }: StoredEvents): void {
     this.#followNamespaces();
-    // The operation itself may have created or moved the namespace.
+    // If the running operation has created or moved a namespace, resolve the path in its view
+    // instead of the cache.
     const tree = this.#parts.namespaces.isChangedIn(view) ? view : undefined;
     const path = tree && pathOfId(namespaceId, (id) => namespacePaths(tree).get(id));
     const known = (): readonly NamespaceUse[] => this.#owners?.ofNamespace(namespaceId) ?? [];

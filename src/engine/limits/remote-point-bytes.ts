@@ -31,7 +31,7 @@ export class RemotePointStorageMeter {
 
   step(): void {
     this.#dueAt = Infinity;
-    // While a shard is down, the previous values remain in use.
+    // If the poll fails because a shard is down, the previous sizes remain in use.
     void this.#poll()
       .catch(() => {})
       .then(() => (this.#dueAt = this.#clock.monotonic() + INTERVAL_MS));

@@ -28,7 +28,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { StorageChange } from "./row-changes.ts";
 import { idsOfBucket } from "./row-owners.ts";
 
-/** A step ends at either limit, which corresponds to about a millisecond. */
+/** The maximum rows and bytes that one scan step reads. Either takes about a millisecond. */
 const STEP_ROWS = 1_000;
 const STEP_BYTES = 1024 * 1024;
 /** Opening a range costs as much as reading this many rows. */
@@ -76,7 +76,7 @@ export class RowStorageMeter {
     try {
       this.step();
     } catch (error) {
-      // The next background step hits the corruption again and logs it.
+      // Ignore corruption here, because the next background step hits it again and logs it.
       if (!isCronosError(error, "CORRUPTION")) throw error;
     }
   }

@@ -15,7 +15,7 @@ import type { RowKind, RowOwners } from "./row-owners.ts";
 const RANGE_ROWS_MAX = 1_000;
 const RANGE_BYTES_MAX = 1024 * 1024;
 
-/** An operation's effect on the storage of one quota owner. */
+/** An operation's effect on the storage use of one namespace that has quotas. */
 export class StorageChange {
   /** The size change of each row in bytes, which is negative if the row shrinks. */
   readonly rows: [key: Key, bytes: number][] = [];
@@ -151,7 +151,8 @@ class TouchedRows<Owner> implements WriteSink {
     const old = this.#before.get(key);
     const known = old === undefined ? [] : idsOfBucket(key, old);
     if (ids.every((id) => known.includes(id))) return;
-    // The bucket may have been moved here from another namespace, together with its documents.
+    // Mark the size change as incomplete, because the bucket may have been moved here from another
+    // namespace, together with its documents.
     for (const change of this.#incomplete(this.#owners.ofRow(key, "bucket"))) change.defines = true;
   }
 

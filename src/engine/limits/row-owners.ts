@@ -65,7 +65,8 @@ export interface RowOwnersParts {
 }
 
 /**
- * A cache of row owners. Replace it when a namespace is moved or removed, or when quotas change.
+ * Caches the owners of rows: the namespaces whose quotas they count towards. Replace it when a
+ * namespace is moved or removed, or when quotas change.
  */
 export class RowOwners<Owner> {
   readonly #parts: RowOwnersParts;
@@ -84,7 +85,7 @@ export class RowOwners<Owner> {
     return this.#namespace(id).owners;
   }
 
-  /** Returns the owners of a row. `kind` must not be "namespace". */
+  /** Returns the namespaces whose quotas the row counts towards. `kind` must not be "namespace". */
   ofRow(key: Key, kind: RowKind): readonly Owner[] {
     const id = readKeyU32(key, key.startsWith(zmapPrefix) ? zmapPrefix.length : 2);
     const isInBucket = kind === "document" || kind === "entry";

@@ -37,7 +37,7 @@ export class LimitSubject implements SubjectName {
   readonly name: string;
   max: LimitValues = {};
   rates: readonly SubjectRate[] = [];
-  /** The open connections and the number of slots that each has. See connection-slot.ts. */
+  /** The open connections, each with the number of ConnectionSlot objects that refer to it. */
   readonly connections = new Map<unknown, number>();
   readonly refused = new Map<LimitName, number>();
   /** The subject's usage in other shards' processes. */

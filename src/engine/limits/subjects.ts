@@ -85,7 +85,7 @@ export class LimitSubjects {
       if (tx.get(key) === undefined && this.size >= SUBJECTS_MAX) {
         throw new CronosError("TOO_LARGE", `At most ${SUBJECTS_MAX} subjects can have limits`);
       }
-      // It must be possible to limit a client even after it has filled the disk.
+      // Use reserved disk space, so that a client can be limited even after it has filled the disk.
       tx.useReserve(key.length + value.length);
       tx.put(key, value);
     });

@@ -9,7 +9,10 @@ import type { AllKeysApi } from "../keys/all-keys-api.ts";
 
 const REQUEST_MS = 200;
 const TICK_MS = 3;
-/** Forces a yield after this many slices even if the clock does not advance, as in simulations. */
+/**
+ * Yield to the event loop after this many slices of work even if the clock stands still, as in
+ * simulations.
+ */
 const TICK_SLICES_MAX = 64;
 
 export interface MonitorParts {
@@ -48,7 +51,10 @@ export class TimeBudget {
     return true;
   }
 
-  /** Advances the tallies until they are complete. Returns false if the budget runs out first. */
+  /**
+   * Scans rows until each tally (an incrementally computed count) is complete. Returns false if the
+   * time budget runs out first.
+   */
   async complete(tallies: Iterable<Tally>): Promise<boolean> {
     for (const tally of tallies) {
       while (!tally.isComplete) {
@@ -60,7 +66,10 @@ export class TimeBudget {
   }
 }
 
-/** Completes in the background any tallies that a request ran out of time for. */
+/**
+ * Computes tallies (counts that need a scan of rows), and finishes them in the background if a
+ * request runs out of time.
+ */
 export class TallyReader {
   readonly #parts: MonitorParts;
   readonly #waiting = new Set<Tally>();
@@ -69,7 +78,7 @@ export class TallyReader {
     this.#parts = parts;
   }
 
-  /** Advances the tallies within the budget. Returns true if they are now complete. */
+  /** Continues counting within the time budget. Returns true if all tallies are now complete. */
   async read(tallies: readonly Tally[], budget: TimeBudget): Promise<boolean> {
     if (await budget.complete(tallies)) return true;
     const isIdle = this.#waiting.size === 0;

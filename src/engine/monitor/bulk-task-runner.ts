@@ -13,7 +13,7 @@ import { nextTaskStep, crossShardKeysStep } from "./bulk-task-step.ts";
 import type { BulkTaskStepParts } from "./bulk-task-step.ts";
 import type { RemoteMonitorCalls } from "./topic-reads.ts";
 
-/** These limits apply separately to real tasks and to dry runs. */
+/** The limits on the number of tasks, which apply separately to real tasks and to dry runs. */
 const OPEN_TASKS_MAX = 32;
 const ENDED_TASKS_MAX = 100;
 /** The retry delay while the database is not accepting writes. */
@@ -127,7 +127,7 @@ export class BulkTaskRunner {
         const value = jsonValue(row);
         also?.(tx);
         tx.put(bulkTaskPrefix + keyU32(row.id), value);
-        // Tasks must be able to run on a full disk, because they are used to free space.
+        // Use reserved disk space, because tasks are a way to free space on a full disk.
         tx.useReserve(value.length + 16);
       });
     }
@@ -191,7 +191,7 @@ export class BulkTaskRunner {
     const { count, change } = step;
     const now = this.#rows.get(task.id);
     if (now === undefined) return count;
-    // The task may have been paused or stopped during the step.
+    // Keep the task's current state if it was paused or stopped during the step.
     const { state, endedAt } = now.state === "running" ? step.row : now;
     const row = now === task ? step.row : { ...step.row, state, endedAt };
     // A step without matches is not stored, because repeating it after a restart is harmless.
@@ -206,8 +206,8 @@ export class BulkTaskRunner {
     const row = this.#rows.get(id);
     if (row === undefined || isTaskFinished(row) || !this.#isStarted) return;
     const isPassing = error.kind === "retry" || this.#parts.shard.cause !== undefined;
-    // Quota errors fail the task. A whole step may never fit, and the task would wait without
-    // explanation.
+    // Retry after a temporary error, but fail the task on a quota error: a whole step may never fit
+    // the quota, and the task would wait without explanation.
     if (isPassing && error.code !== "NOT_FOUND" && error.code !== "LIMIT_EXCEEDED") return;
     const endedAt = this.#parts.clock.now();
     await this.#save({ ...row, state: "failed", error: error.message, endedAt });

@@ -191,7 +191,8 @@ function eventsStep(
   const places: EventLocation[] = [];
   const take = ({ event }: EventScanMatch): boolean => {
     const { bytes, start, end } = event;
-    // The scan may encounter an event again after this task has rescheduled it.
+    // Skip an event that already has the new due time, since the scan may meet it again after
+    // moving it.
     const isThere = action === "move" && scheduleTime(bytes, start, end) === at;
     if (isThere || event.createdAt > newest) return true;
     if (!batch.add(bytes.subarray(start, end), bytes)) return false;
@@ -204,7 +205,8 @@ function eventsStep(
     take,
   });
   const change = (tx: Transaction): void => {
-    // Cancelling frees space, but its history entry may be larger than a small event.
+    // Allow reserved disk space: cancelling is meant to free space, but its history entry may be
+    // larger than a small event.
     if (action === "cancel") tx.useReserve();
     model.changes.changeAt(
       tx,

@@ -116,7 +116,10 @@ export class Monitor {
     return this.#durable({ ...life, whereabouts: shown });
   }
 
-  /** Reports the topic's events as they fire and settle. Returns a function that stops watching. */
+  /**
+   * Reports the topic's events as they fire and as their deliveries end. Returns a function that
+   * stops watching.
+   */
   watch(topic: string, watcher: EventWatcher): () => void {
     this.#viewer.require("replay", topic);
     return this.#parts.reads().watch(this.#viewer.topic(topic).id, watcher);
@@ -204,7 +207,7 @@ export class Monitor {
     this.#requireTasks();
     const task = this.#parts.tasks.find(id);
     if (task !== undefined && this.#shows(task)) return this.#durable(this.#shownTask(task));
-    // Clients of /api/v1/jobs read the id from `job`.
+    // Include the id as `job` too, because clients of /api/v1/jobs read that field.
     const details = { task: id, job: id };
     throw new CronosError("NOT_FOUND", `Task ${id} does not exist`, { details });
   }

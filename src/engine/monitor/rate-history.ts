@@ -83,7 +83,7 @@ export class RateHistory {
       const time = (Math.round(clock.now() / intervalMs) - 1) * intervalMs;
       this.#writing = this.#write(time)
         .catch((thrown: unknown) => {
-          // An unwritable database has already been logged elsewhere.
+          // Do not warn if the database is closed, or unwritable, which has already been logged.
           if (this.#parts.shard.cause !== undefined || isCronosError(thrown, "CLOSED")) return;
           warnings.warn("rates", `Rates could not be recorded: ${toCronosError(thrown).message}`);
         })
@@ -111,11 +111,11 @@ export class RateHistory {
   }
 
   async #write(time: number): Promise<void> {
-    // A timer that fires slightly early would otherwise record the same interval twice.
+    // Skip an interval that is already recorded, which happens if the timer fires slightly early.
     if (time === this.#lastTime) return;
     this.#lastTime = time;
     const own = await this.pointsAt(time);
-    // Each shard has a point for its part of a divided topic.
+    // Sum the points with equal tags, because each shard reports its own part of a divided topic.
     const sums = new Map<string, StatisticsPoint>();
     const others = (await this.#parts.awayPoints?.(time)) ?? [];
     for (const point of [...own, ...others]) add(sums, point);
@@ -135,7 +135,8 @@ export class RateHistory {
       namespace: namespaceName(topic.namespaceId) ?? "",
       topic: toTagValue(topic.name),
     };
-    // Activity from before a topic move or a non-meta shard's restart has already been recorded.
+    // After a topic move or a non-meta shard's restart, count from the current totals, because
+    // earlier activity has already been recorded.
     const isOld = topic.hasArrived || model.catalog.firstGroupId !== undefined;
     if (isOld && !this.#totals.has(topic)) this.#totals.set(topic, totalsOf(topic));
     const own = { ...this.#growth(topic, totalsOf(topic)), pending: topic.pending };

@@ -111,7 +111,7 @@ async function queryMeasurement({ series }: RatesSource, question: MeasurementQu
   return series(serverDatabase)
     .query<Row>(text, { params })
     .catch((error: unknown) => {
-      // Nothing was recorded yet.
+      // NOT_FOUND means that no statistics have been recorded yet.
       if (isCronosError(error, "NOT_FOUND")) return [];
       throw error;
     });

@@ -80,7 +80,10 @@ export interface TopicReads {
   withLastRuns(schedules: readonly TopicSchedule[]): Promise<readonly ListedSchedule[]>;
   /** Throws NOT_FOUND if the filter names a topic and a group that the topic does not have. */
   checkGroup(ids: TopicIds, filter: GroupFilter): Promise<void>;
-  /** Reports the topic's events as they fire and settle. Returns a function that stops watching. */
+  /**
+   * Reports the topic's events as they fire and as their deliveries end. Returns a function that
+   * stops watching.
+   */
   watch(topicId: number, watcher: EventWatcher): () => void;
 }
 
@@ -146,7 +149,8 @@ export class LocalTopicReads implements TopicReads {
     if (topic === undefined) return undefined;
     const stored = await model.changes.find(topic.ref, id);
     const { tip } = shard;
-    // Retention may have removed the event and left only its dead letter.
+    // Fall back to the id index, because retention may have removed the event and left only its
+    // dead letter.
     const place =
       stored ?? findEventsById({ tip, view: tip }, model.dedup.index, { topic, id }).places.at(-1);
     const groups = sharedGroups(model, topic);

@@ -19,7 +19,8 @@ export interface DivergedRowsParts {
 /** Copies the rows and resolves to the new directory. After a crash, the same copy is resumed. */
 export async function saveDivergedRows(path: string, parts: DivergedRowsParts): Promise<string> {
   const { disk, base, openStore } = parts;
-  // The checksum keeps two histories with the same length apart.
+  // Put the log's checksum in the directory name, since two diverged logs can end at the same
+  // index.
   const crc = ((await historyFile(disk, path).read())?.crc ?? 0).toString(16).padStart(8, "0");
   const directory = `${path}/diverged-${base.appliedIndex}-${crc}`;
   await disk.makeDirectory(directory);

@@ -71,7 +71,8 @@ export async function enterCluster(path: string, options: EnterClusterOptions): 
   // log.
   await removeLog(disk, `${path}/log`);
   await removeLog(disk, `${path}/records`);
-  // The record of in-process handlers is not used by a cluster node.
+  // Remove the file that lists the events held by in-process handlers; a cluster node does not use
+  // it.
   if (await disk.exists(`${path}/in-work`)) await disk.remove(`${path}/in-work`);
   info(`The database in ${path} now belongs to the cluster, with all of its ${head} records`);
 }
@@ -81,7 +82,8 @@ export function databaseIdOf(rows: ReadView, shard: number): string | undefined 
   try {
     return shard === META_SHARD ? databaseId(rows) : readShardIdentity(rows)?.database;
   } catch {
-    // A damaged row must not prevent lease renewal. Code that needs the row reports the error.
+    // Ignore a damaged row, so that it cannot prevent lease renewal. Code that needs the row
+    // reports the error.
     return undefined;
   }
 }
@@ -101,7 +103,8 @@ async function isOtherDatabase(options: EnterClusterOptions): Promise<boolean> {
 }
 
 /**
- * Brings the file `history` up to date. Earlier releases and shard alignment write rows without it.
+ * Brings the file `history` up to date. Earlier CronosDB versions and offline shard alignment write
+ * rows without updating it.
  */
 async function completeHistory(
   path: string,

@@ -74,7 +74,8 @@ async function whereStopped(
 ): Promise<ShutdownPosition> {
   const asked = positionInStream(log, clock, logIndex(index));
   const found = await awaitWithTimeout(clock, POSITION_TIMEOUT_MS, asked).catch(() => undefined);
-  // Log time must never decrease, and the current time is the only known upper bound.
+  // If the record's position is unknown, use the current time for it. Log time must never decrease,
+  // and no other upper bound is known.
   const unknown = { index, chain: 0, time: clock.now(), epoch: epoch(0) };
   return { position: found?.position ?? unknown, newest: found?.newest };
 }

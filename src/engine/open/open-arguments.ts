@@ -35,7 +35,7 @@ const listen = fields<ListenOptions>({
   grpc: address,
   resp: address,
   mongo: address,
-  // listenConfig() checks the password, because its error message does not include the value.
+  // Accept any value here, so that no error message shows the password. listenConfig() checks it.
   password: anyValue,
   insecure: optional({ expected: "true or false", accepts: (value) => typeof value === "boolean" }),
 });

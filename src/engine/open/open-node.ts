@@ -123,7 +123,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
   const disk = new RealDisk();
   await explainDirectoryErrors(path, disk.makeDirectory(path));
   const unlock = await explainDirectoryErrors(path, disk.lockDirectory(path, warn));
-  // These run in reverse order, both on shutdown and if opening fails.
+  // Cleanup functions, which run in reverse order on shutdown or if opening fails.
   const closers: (() => Promise<void>)[] = [unlock];
   const close = async (): Promise<void> => {
     for (const closer of closers.toReversed()) await closer();
@@ -305,8 +305,8 @@ function databases(
   { clock, settings, lead, follow }: OpenNodeOptions,
   parts: Pick<EngineParts, "base" | "random" | "spillFiles"> & { readonly disk: DiskSpace },
 ): Pick<ClusterNodeOptions, "lead" | "follow"> {
-  // Rows are flushed every few seconds. Without a minimum, the log would be trimmed just as often,
-  // and a briefly disconnected node or client would miss records.
+  // Retain at least one memtable's worth of log. Otherwise it would be trimmed at each flush, every
+  // few seconds, and a briefly disconnected node or client would miss records.
   const logKeptBytes = Math.max(settings.logKeptBytes, settings.memtableBytes);
   const leadingSettings = { ...settings, logKeptBytes };
   const release = async (): Promise<void> => {};

@@ -133,7 +133,7 @@ export async function openWithClock(
   }
 }
 
-/** Opens a database in a directory with the given parts. */
+/** Opens a database in a directory, using the given clock, disk and other system dependencies. */
 export async function openDirectory(
   path: string,
   components: OpenComponents,
@@ -226,7 +226,8 @@ function nodeError(path: string): CronosError {
 }
 
 /**
- * Opens the in-work file. A failure only causes a warning and never prevents opening the database.
+ * Opens the file `in-work`, which lists the events that in-process handlers are working on. A
+ * failure only causes a warning and never prevents opening the database.
  */
 function openMarks(
   disk: Disk,

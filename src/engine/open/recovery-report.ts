@@ -18,7 +18,7 @@ export function recoveryReport({ head, applied, durationMs, tornTail }: Recovery
     `replayed, in ${Math.round(durationMs)} ms`;
   if (tornTail === undefined) return text;
   const { bytesCut, file, offset } = tornTail;
-  // The log would not have opened if that write had been acknowledged.
+  // The truncated write cannot have been acknowledged, or the log would have refused to open.
   return (
     `${text}. ${bytesCut} bytes after it were truncated, at offset ${offset} of ${file}: a write ` +
     "that was interrupted by a crash or power failure, and was never acknowledged"

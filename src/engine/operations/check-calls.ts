@@ -3,8 +3,8 @@
  * function's signature, and the compiler reports a missing entry:
  *
  *   const checkedKeys = withArgumentChecks<KeysApi>("keys", {
- *     get: takes({ key: bytes }),
- *     set: takes({ key: bytes, value, options: optional(setOptions) }),
+ *     get: takesArguments({ key: bytes }),
+ *     set: takesArguments({ key: bytes, value, options: optional(setOptions) }),
  *     …
  *
  * On invalid arguments, an async function rejects and a synchronous function throws.

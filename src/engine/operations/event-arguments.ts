@@ -46,7 +46,7 @@ import {
 } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
 
-/** An event being processed by a consumer, or the id of its delivery. */
+/** Accepts an event that a consumer is processing, or the id of its delivery. */
 export const delivery: Shape = {
   expected: "an event of a subscription, or its deliveryId",
   accepts: (given) => {
@@ -104,7 +104,7 @@ export const subscribeOptions = fields<SubscribeOptions>({
 });
 export const workOptions = fields<WorkOptions>({
   ...subscribed,
-  // An empty name would mean a private group, whose failed events are lost.
+  // Reject an empty name, which would select a private group, whose failed events are lost.
   group: optional(nonEmptyText),
   concurrency: optional(number),
   timeoutMs: optional(number),

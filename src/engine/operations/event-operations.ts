@@ -78,7 +78,10 @@ const ofReplay = returnsSynchronously(takesArguments({ options: shapes.replayOpt
 const custom = { at: "custom" } as const;
 const meta = { at: "meta" } as const;
 const atTopic = { at: "topic", merge: "custom" } as const;
-/** A divided topic has no schedules, so all its shards return the same response. */
+/**
+ * Routing for schedule operations. The first shard's response is enough, because a divided topic
+ * has no schedules and all its shards respond alike.
+ */
 const ofSchedules = { at: "topic", merge: "first" } as const;
 
 const publishing: EventOperationSpec = {
@@ -371,7 +374,7 @@ export const plainEventOperations: Readonly<Record<string, EventOperation>> = Ob
 const raw: EventOperationSpec = { ...custom, takes: takesArguments() };
 const take = { ...parseCommandRule("event.take event blocking slow"), ...consumePermissions };
 
-/** The operations that settle or extend a delivery. */
+/** The operations that acknowledge, reject, postpone or extend a delivery. */
 export const deliveryOperations = {
   ack: defineDeliveryOperation(writeRule("event.ack")),
   nack: defineDeliveryOperation(settleRule("event.nack")),

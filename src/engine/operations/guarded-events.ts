@@ -65,7 +65,8 @@ export function authorizeEventCall(user: EventsUser, name: string, args: Operati
   const { account } = user;
   const operation = eventOperation(name);
   authorizeOperation(user, operation, args);
-  // replayEncoded() returns the stored bytes, so it cannot hide payloads.
+  // Require permission to see payloads for replayEncoded(), which returns the stored bytes and
+  // cannot hide them.
   const [topic] = name === "replayEncoded" ? operation.topics(args) : [];
   if (topic === undefined || maySeePayloads(account.access, name, topic)) return;
   const hint = "it needs +@payloads";

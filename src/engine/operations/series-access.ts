@@ -261,7 +261,8 @@ export class SeriesAccess {
       const name = requirement.database === "" ? given : requirement.database;
       const database = this.#options.catalog.database(name);
       const needed = `${requirement.privilege} on ${name}`;
-      // An API key may only write new points, which no statement does.
+      // Deny write statements to API keys: a key may only write new points, which no statement
+      // does.
       if (caller.account === undefined && isWriteStatement(statement)) {
         return `a user with ${needed}: API keys read and write points, and change nothing`;
       }

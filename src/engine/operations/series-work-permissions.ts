@@ -31,7 +31,7 @@ export class SeriesWorkPermissions implements SeriesTaskPermissions {
     for (const needed of privileges) {
       if (needed === "admin" && !principal.isAdmin) return `${shown} is no administrator`;
       if (needed === "admin") continue;
-      // A dropped database is not a permission error.
+      // Skip a database that has been dropped, since that is not a permission error.
       const database = this.#catalog.database(needed.database);
       if (database === undefined || principal.may(needed.privilege, database)) continue;
       return `${shown} has no ${needed.privilege} on ${needed.database}`;

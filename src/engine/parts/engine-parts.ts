@@ -31,7 +31,7 @@ export interface EngineParts {
   readonly disk?: DiskSpace | undefined;
   /** Temporary files for sorts and groups that exceed memory. Without them, such queries fail. */
   readonly spillFiles?: SpillFiles | undefined;
-  /** Sends the points of time-series subscriptions. Without it, subscriptions stay on hold. */
+  /** Sends the points of time-series subscriptions. Without it, subscriptions send nothing. */
   readonly sendPoints?: SendPoints | undefined;
   /**
    * The leadership state of a cluster node. If it is set, closing the engine leaves the base tree

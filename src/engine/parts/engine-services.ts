@@ -88,8 +88,8 @@ export class EngineServices {
   readonly #parts: EngineParts;
   readonly #shard: Shard;
   /**
-   * The same as #shard on a leader. On a follower it is a separate view that is refreshed more
-   * often.
+   * The shard view for reading keys. On a leader it is #shard; on a follower it is a separate view
+   * that is refreshed more often.
    */
   readonly keysShard: Shard;
   readonly #model: EventsModel;
@@ -166,7 +166,7 @@ export class EngineServices {
     this.admin = new AdminService({ ...parts, shard: this.keysShard, flush: () => shard.flush() });
   }
 
-  /** Starts the services. From now on they may call the host. */
+  /** Starts the services. From now on they may call back into the Engine. */
   start(): void {
     const { clock, warn } = this.#parts;
     const shard = this.#shard;
@@ -282,7 +282,8 @@ export class EngineServices {
 
   /** Closes the services, then the shard, the log and the base tree. */
   async close(timeoutMs: number): Promise<void> {
-    // These close first, so that reads fail promptly even if the remaining steps are slow.
+    // Close cross-shard series access and the bucket API first, so that reads fail promptly even if
+    // the remaining steps are slow.
     this.seriesModels.spread.close();
     this.buckets.close();
     this.limits.close();

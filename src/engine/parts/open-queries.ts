@@ -22,7 +22,10 @@ const changesPolicies: ReadonlySet<string> = new Set<DdlStatementKind>([
   "alter retention policy",
 ]);
 
-/** Some of these are created after the query service, so they are read only when a query runs. */
+/**
+ * The services that queries use. Some are created after the query service, so they are read only
+ * when a query runs.
+ */
 interface Services {
   readonly users: Users;
   readonly limits: Limits;

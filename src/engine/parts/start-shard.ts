@@ -53,7 +53,8 @@ async function recoverAndBuild<T>(
   try {
     return leadership === undefined ? start() : leadership.during(start);
   } catch (error) {
-    // The replica outlives this engine and goes on to follow another leader.
+    // On a cluster node, close the shard, because its replica outlives this engine and goes on to
+    // follow another leader.
     if (leading !== undefined) await shard.close();
     throw error;
   }

@@ -82,7 +82,8 @@ export function functionEntryPoint(topLevel: Closure, name: string): NativeFunct
   return (args) => {
     const redis = redisState();
     const { warn } = redis;
-    // Top-level code may log during FUNCTION LOAD, but not on every call.
+    // Disable logging, because top-level code should log only during FUNCTION LOAD, not on every
+    // call.
     redis.warn = undefined;
     const { callback } = must(registeredBy(topLevel).get(name.toLowerCase()));
     redis.warn = warn;

@@ -73,7 +73,8 @@ export class LuaFunctions {
     const source = librarySource(rows, library);
     const compiled = { source, topLevel: this.#parts.limited(() => compileLibrary(source)) };
     this.#cachedBytes += source.length;
-    // All stored libraries fit in the cache, so an overflow means that it holds deleted ones.
+    // Clear the cache when it overflows. All stored libraries fit in it, so it must contain deleted
+    // ones.
     if (this.#cachedBytes > libraryLimits.bytes || this.#cache.size >= libraryLimits.libraries) {
       this.#cache.clear();
       this.#cachedBytes = source.length;

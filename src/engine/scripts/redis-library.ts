@@ -18,7 +18,10 @@ const WORD_BYTES = 100;
 const LOG_WARNING = 3;
 const LOGGED_BYTES_MAX = 1_000;
 
-/** Marks the error reply of a command, so that it counts once even if the script returns it. */
+/**
+ * The Lua table field that flags an error reply as already counted in the error statistics, so that
+ * it is not counted again if the script returns it.
+ */
 export const errorCountedField = "ignore_error_stats_update";
 
 /** Runs a script's commands, whose words are binary strings. Throwing rolls back the script. */

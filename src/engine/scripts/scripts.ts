@@ -163,7 +163,8 @@ export class Scripts {
     try {
       session.writeApart((tx) => loadedScripts.add(tx, script.sha, source));
     } catch (error) {
-      // These errors are ignored: the script is cached, and it may be the one that frees space.
+      // Carry on if the script cannot be stored: it is cached, and running it may be what frees
+      // disk space.
       if (!isCronosError(error, "DISK_FULL") && !isCronosError(error, "READ_ONLY")) throw error;
     }
     return script;

@@ -1,9 +1,9 @@
 /**
  * Where one call reads and writes: a namespace, and either one transaction or autocommit. A
- * protocol takes the context from its session when the call starts. Code that can pause or wait for
- * another shard receives the context and not the session.
+ * protocol takes the context from its session when the call starts. Code that can yield to the
+ * event loop or wait for another shard receives the context and not the session.
  *
- * Invariant: a context never changes. If its transaction ends while the call is paused, each
+ * Invariant: a context never changes. If its transaction ends while the call is waiting, each
  * further step throws the reason. No step is committed alone, joins the session's next transaction,
  * or runs in the namespace that the session has entered since.
  */
@@ -18,7 +18,7 @@ import type { Interruptions } from "./interruptions.ts";
 import { NamespaceLookup } from "./namespace-lookup.ts";
 import type { SessionState } from "./session-state.ts";
 
-/** The errors of an operation that can depend on what it has read. */
+/** The error codes that can reveal data which the failed operation has read. */
 const revealing: ReadonlySet<ErrorCode> = new Set([
   "ALREADY_EXISTS",
   "NOT_FOUND",
@@ -114,7 +114,7 @@ export class CallContext {
     return this.#binding.resets !== this.#state.resets;
   }
 
-  /** Whether atomically() is running, in which case the call cannot pause. */
+  /** Whether atomically() is running, in which case the call must not yield to the event loop. */
   get isAtomic(): boolean {
     return this.#state.operation !== undefined;
   }
@@ -124,7 +124,10 @@ export class CallContext {
     return this.transaction === undefined && this.#state.operation === undefined;
   }
 
-  /** Throws the reason if the call's transaction has ended. Reads and writes do that themselves. */
+  /**
+   * If the call's transaction has ended, throws the error that says why. Reads and writes already
+   * check this.
+   */
   throwIfEnded(): void {
     const reason = this.transaction?.endedBy;
     if (reason !== undefined) throw reason;
@@ -184,7 +187,9 @@ export class CallContext {
     return this.transaction === undefined ? this.#state.shard.backpressure() : undefined;
   }
 
-  /** True if the reply must wait for settled(). See Visibility.pending. */
+  /**
+   * True if the reply must wait until the session's reads and writes are durable; see settled().
+   */
   get pending(): boolean {
     return this.#state.visibility.pending;
   }
@@ -207,7 +212,8 @@ export class CallContext {
       visibility.seeNewest();
       return result;
     } catch (error) {
-      // "Duplicate key" reveals another client's write, so the next read must find that write.
+      // Switch to the newest state: an error such as "duplicate key" reveals another client's
+      // write, which the next read must find.
       if (isCronosError(error) && revealing.has(error.code)) visibility.seeNewest();
       throw error;
     }

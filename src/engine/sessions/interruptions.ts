@@ -45,7 +45,10 @@ export class Interruptions {
     }
   }
 
-  /** Runs an interruptible operation, which must call `check` after each pause. */
+  /**
+   * Runs an interruptible operation, which must call `check` each time it has yielded to the event
+   * loop.
+   */
   async during<T>(run: (check: () => void) => Promise<T>): Promise<T> {
     const operation = { isInterrupted: false };
     const running = (claim.by ?? this).#running;

@@ -52,11 +52,15 @@ export class NamespaceLookup {
     const state = this.#state;
     const found = state.namespaces.find(state.newestView(), this.#namespace.name);
     if (found.id !== this.#namespace.id) this.#namespace = found;
-    // A running operation may have created the namespace, and may still be undone.
+    // Do not cache the result during an operation, which may have created the namespace and may
+    // still be undone.
     this.#version = state.operation === undefined ? state.namespaces.version : 0;
   }
 
-  /** Without this check, a commit after a purge of the namespace would leave orphaned rows. */
+  /**
+   * Makes the commit check that the namespace still exists. Otherwise a commit after a purge of the
+   * namespace would leave orphaned rows.
+   */
   #checkIn(transaction: InteractiveTransaction): void {
     const { namespaces, namespaceNames } = this.#state;
     const { id, name } = this.#namespace;

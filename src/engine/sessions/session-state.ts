@@ -20,9 +20,12 @@ export class SessionState {
   operation: Transaction | undefined;
   /** The time at which the running script began. */
   scriptTime: WallTimeMs | undefined;
-  /** With several shards, this namespace is used instead of a lookup in the local store. */
+  /**
+   * With several shards, a namespace that was resolved elsewhere and replaces the lookup in the
+   * local store. See assumed-namespace.ts.
+   */
   assumed: AssumedNamespace | undefined;
-  /** The paths of the assumed namespaces that the transaction has used, by id. */
+  /** The path of each namespace that the transaction has taken from `assumed`, by namespace id. */
   readonly assumedPaths = new Map<number, string>();
   /** The names of the namespaces that the transaction has used, for messages about conflicts. */
   readonly namespaceNames = new Map<number, string>();

@@ -88,10 +88,10 @@ export class SessionTransactions {
   async #beginWithPriority(turn: RetryPriority): Promise<void> {
     const { context } = this.#session;
     await turn.begun;
-    // Writers that were waiting out backpressure run first.
+    // Yield to the event loop, so that writers that were delayed by backpressure run first.
     await new Promise<void>((resolve) => this.#parts.clock.soon(resolve));
     try {
-      // Without this check, the transaction of a disconnected client would stay open.
+      // Do not begin if the client has disconnected meanwhile, or its transaction would stay open.
       if (context.isAbandoned) turn.end();
       else
         this.#session.useTransaction(

@@ -90,7 +90,8 @@ export class SessionWatches {
     for (const key of new Set(names)) {
       const wasThere = findHeader(tip, keys, key) !== undefined;
       this.#keys.push({ space, key, wasThere });
-      // Removing a key that has expired already must not count as a change.
+      // Do not watch the rows of an already expired key, because its removal must not count as a
+      // change.
       if (wasThere || tip.get(space.header(key)) === undefined) {
         ranges.push(...rowsOf(keys, key).map((range) => ({ ...range, isEmpty: !wasThere })));
       }
@@ -116,7 +117,8 @@ export class SessionWatches {
       const newest = tip.get(row);
       const shown = durable.get(row);
       if (newest === undefined || shown === undefined) return newest !== shown;
-      // A collection's elements can change without changing its header.
+      // Treat any key with element rows as changed, because they can change while its header stays
+      // the same.
       if (keyTypeInfoOfHeader(newest).rowsBy !== undefined) return true;
       return newest !== shown && Buffer.compare(newest, shown) !== 0;
     });

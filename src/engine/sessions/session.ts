@@ -2,7 +2,7 @@
  * The state of one client, whatever its protocol: its namespace, its open transaction, and the keys
  * that it watches.
  *
- * Reads and writes go through a CallContext. A call that can pause takes `context` once, when it
+ * Reads and writes go through a CallContext. An asynchronous call takes `context` once, when it
  * starts. Synchronous calls can use the methods of the same names here, which delegate to it.
  */
 import type { WallTimeMs } from "../../base/ids.ts";
@@ -260,7 +260,10 @@ export class Session {
     }
   }
 
-  /** Like within(), for a repeatable trial run that does not affect the open transaction. */
+  /**
+   * Runs `run` inside `tx` with a fixed time and random source, so that it can be repeated. The
+   * session's open transaction is not affected.
+   */
   asTrial<T>(tx: Transaction, fixed: Pick<Session, "now" | "random">, run: () => T): T {
     const { transaction } = this;
     this.useTransaction(undefined);

@@ -17,9 +17,15 @@ export class Visibility {
   readonly #shard: Shard;
   /** The newest record that the session's replies depend on. */
   #awaited: PendingWrites | undefined;
-  /** Whether settled() has returned the promise of `#awaited`, which reports a failed write. */
+  /**
+   * True once settled() has given a caller the promise of `#awaited`, so that a failed write will
+   * be noticed.
+   */
   #isReported = false;
-  /** The record that a conflict has revealed. Later reads must not show an older state. */
+  /**
+   * The pending log record that the client has learned of through a conflict. Later reads must not
+   * show an older state.
+   */
   #revealed: PendingWrites | undefined;
 
   constructor(shard: Shard) {
@@ -57,12 +63,14 @@ export class Visibility {
     pending?.settled.then(forget, forget);
   }
 
-  /** Whether settled() has something to wait for, or a failure to report. */
+  /** Whether a reply must wait for writes to become durable, or report that one failed. */
   get pending(): boolean {
     return this.#awaited?.state === "pending" || this.#hasUnreportedLoss;
   }
 
-  /** The record that settled() would wait for. Unlike settled(), this reports no failure. */
+  /**
+   * The log record that must be durable before a reply. Unlike settled(), this reports no failure.
+   */
   get awaited(): PendingWrites | undefined {
     return this.pending ? this.#awaited : undefined;
   }

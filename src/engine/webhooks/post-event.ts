@@ -1,6 +1,6 @@
 /**
- * Makes one webhook attempt: sends the event as a signed POST, and settles it based on the
- * response.
+ * Makes one webhook attempt: sends the event as a signed POST. The response decides whether the
+ * event is acknowledged, rejected or postponed.
  */
 import { isUtf8 } from "node:buffer";
 import { toCronosError } from "../../base/errors.ts";
@@ -56,7 +56,8 @@ export async function postEvent(event: EventDelivery, posting: WebhookContext): 
     error = errorOf(answer);
     delayMs = delayOf(answer, clock.now());
   } catch (thrown) {
-    // The event was cancelled or the server is stopping, so this worker no longer holds it.
+    // Do not record a failure after an abort: the event was cancelled or the server is stopping, so
+    // this worker no longer owns it.
     if (signal.aborted) throw thrown;
     error = toCronosError(thrown).message;
   }

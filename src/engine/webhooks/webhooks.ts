@@ -345,7 +345,8 @@ export class Webhooks {
     const key = webhookKey(group.topic.id, group.name);
     await this.#parts.shard.execute((tx) => {
       const stored = tx.get(key);
-      // The 410 response does not apply if the webhook has been changed since.
+      // Ignore the 410 Gone response if the webhook was changed or deleted after the request was
+      // sent.
       if (stored === undefined || !jsonValue(row).equals(stored)) return;
       tx.put(key, jsonValue({ ...row, gone: true }));
     });
