@@ -95,7 +95,8 @@ function write(tx: Transaction, token: Key, value: (stamp: () => Uint8Array) => 
   removeOld(tx);
   const row = outcomeKind + token;
   const old = tx.get(row);
-  // An existing row is an expired outcome that removeOld() has not reached yet.
+  // If the token has an expired outcome that removeOld() has not reached yet, delete its age index
+  // row.
   if (old !== undefined) tx.delete(ageKey(timeOf(old), token));
   tx.modify(row, (_before, stamp) => value(stamp));
   const age = ageKey(tx.now, token);

@@ -118,7 +118,8 @@ export class Collection {
       writeCollectionBody(row, count, this.#id);
       row.set(state, row.length - state.length);
       this.#header = row;
-      // A removal may enlarge the state, and must still work on a full disk.
+      // If removing elements enlarged the header, use reserved space, so that removals work on a
+      // full disk.
       const isLarger = before !== undefined && row.length > before.length;
       if (isLarger && count < collectionCount(before)) tx.useReserve(row.length - before.length);
     } else {

@@ -291,8 +291,8 @@ export function removeExpired(
     tx.delete(row);
     const keys = contextOf(namespaceId);
     const header = tx.get(keys.space.headers + tail);
-    // FLUSHDB leaves stale expiry rows, whose keys are missing or were recreated with another
-    // expiry.
+    // Skip the stale expiry rows that FLUSHDB leaves, whose keys are missing or were recreated with
+    // another expiry.
     if (header === undefined || headerExpiry(header) !== due) continue;
     const key = headerKey(tail, header);
     removeKey(tx, keys, { key, row: header });

@@ -98,7 +98,8 @@ export function setFields(
   const before = findHeaderWithDependency(tx, keys, { key, restsOn: "type" });
   requireType(before, keyTypes.hash);
   const prefix = keys.space.hashFields(key);
-  // A new hash has no rows to look for, but the command may repeat a name.
+  // For a new hash, detect repeated field names with a set, because there are no stored rows to
+  // look up.
   const names = before === undefined && tx.assume === undefined ? new Set<Key>() : undefined;
   let added = 0;
   for (const [name, value] of fields) {

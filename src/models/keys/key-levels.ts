@@ -12,7 +12,7 @@ import type { Keyspace } from "./rows.ts";
 
 /**
  * The number of leading bytes that appear unchanged in the row key of even a long key; see
- * shortened().
+ * shortenLongName().
  */
 const VERBATIM_BYTES_MAX = 800;
 /**
@@ -89,7 +89,8 @@ export function scanKeySlice(
 export function prefixThroughSeparator(key: Key, prefix: Key, separator: Key): Key | undefined {
   const at = separator === "" ? -1 : key.indexOf(separator, prefix.length);
   const end = at + separator.length;
-  // A longer level cannot be skipped with one seek, because the rows of its keys are not adjacent.
+  // Do not group by a longer prefix: the rows of its keys are not adjacent, so one seek cannot skip
+  // them.
   return at < 0 || end > VERBATIM_BYTES_MAX ? undefined : key.slice(0, end);
 }
 

@@ -152,7 +152,8 @@ export function findHeaderWithDependency(
   } else if (restsOn === "nothing" || (row !== undefined && !(isFound && restsOn === "key"))) {
     tx.assume?.(header, replacing(keys, { key, seen: row, restsOn }));
   } else {
-    // Type, expiry and the count of keys are only right if the row does not change until commit.
+    // Make any concurrent change of the header a conflict, because the type, the expiry and the key
+    // count were derived from it.
     tx.checkRow?.(header);
   }
   if (row === undefined || isFound) return row;
@@ -174,8 +175,8 @@ function stays(wasThere: boolean, now: number): RowAssumption["holds"] {
 function typeStays(type: KeyType, now: number): RowAssumption {
   return {
     holds: (row) => row !== undefined && isLive(row, now) && headerType(row) === type,
-    // There is nothing to correct, but the callback's presence shows that a write depends on this
-    // row.
+    // No rows need adjusting at commit. The empty callback still signals that a write depends on
+    // the header.
     mend: () => {},
   };
 }
@@ -197,15 +198,15 @@ function replacing(
   const expiryWas = seen === undefined ? 0 : headerExpiry(seen);
   const prefixOf = (row: Uint8Array | undefined) => row && elementsPrefix(space, key, row);
   const removed = prefixOf(seen);
-  // The write deletes the rows under the id that it read. After a RENAME, they belong to another
-  // key.
+  // For a collection, also require an unchanged id at commit. The write deletes the rows under that
+  // id, which after a concurrent RENAME belong to another key.
   const needsSameRows = seen !== undefined && keyTypeInfoOfHeader(seen).rowsBy === "id";
   const holds = restsOn === "nothing" ? () => true : stays(isLive(seen, now), now);
   return {
     holds: needsSameRows ? (row) => holds(row) && prefixOf(row) === removed : holds,
-    // The count and expiry rows were updated for the header that was read, so correct them for the
-    // header that exists now. If it is unchanged, nothing is written, which the commit's size
-    // estimate relies on.
+    // At commit, adjust the key count and expiry rows if another client has changed the header
+    // since it was read. If it is unchanged, nothing is written, which the commit's size estimate
+    // relies on.
     mend: (tx, row) => {
       const is = countOf(row);
       const delta = { keys: was.keys - is.keys, timed: was.timed - is.timed };
@@ -234,8 +235,9 @@ export function requireType(row: Uint8Array | undefined, type: KeyType): void {
 }
 
 /**
- * When a key expires: at a time in Unix ms, never, or as before. "Never" is not 0, because Node 20
- * keeps converting objects whose field has held a small integer and then a large one.
+ * When a key expires: at a time in Unix ms, never, or as before. "Never" is a string rather than 0
+ * for speed: V8 in Node 20 keeps changing the layout of objects whose field has held a small
+ * integer and then a large one.
  */
 export type NewExpiry = number | "none" | "keep";
 
@@ -306,7 +308,8 @@ function putExpiryRow(
 ): void {
   tx.put(keys.space.expiry(key, expiry), noBytes);
   const { watcher } = keys;
-  // Checked at commit: a key that was known to expire earlier may have expired by then.
+  // Compare with `nextExpiry` at commit rather than now, because the key that is due next may have
+  // expired by then.
   tx.atCommit((committing) => {
     if (expiry < watcher.nextExpiry) committing.onApplied(() => watcher.expiresAt(expiry));
   }, 0);

@@ -33,7 +33,7 @@ export function parseInt64(text: Uint8Array, error: string = notInteger): bigint
   const first = text[at];
   if (first === undefined || first < 0x30 || first > 0x39) throw new KeyError(error);
   if (first === 0x30 && (length > at + 1 || negative)) throw new KeyError(error);
-  // Up to 15 digits are exact in a double.
+  // Use plain numbers for up to 15 digits, which are exact in a double.
   if (length - at <= 15) {
     let value = 0;
     for (; at < length; at++) {

@@ -59,7 +59,9 @@ export function sortElements(view: ReadView, keys: KeyContext, request: SortRequ
   return results;
 }
 
-/** Replaces a key of any type by a list of the results; returns their number. */
+/**
+ * Implements SORT … STORE, which replaces `key` with a list of the results. Returns their number.
+ */
 export function storeSort(
   tx: Transaction,
   keys: KeyContext,
@@ -125,7 +127,10 @@ function numberOf(text: string): number {
   throw new KeyError("ERR One or more scores can't be converted into double");
 }
 
-/** A key of the wrong type counts as missing. */
+/**
+ * Returns a function that reads an element's value for a BY or GET pattern. A key of the wrong type
+ * counts as missing.
+ */
 function lookup(view: ReadView, keys: KeyContext, pattern: string): (element: Key) => Found {
   if (pattern === "#") return (element) => element;
   const star = pattern.indexOf("*");

@@ -50,7 +50,7 @@ export interface SetResult {
 }
 
 /**
- * Returns a string's header row, in which the value starts at bodyAt(), or undefined for a missing
+ * Returns a string's header row, in which the value starts at headerBodyOffset(), or undefined for a missing
  * key.
  */
 export function findString(view: ReadView, keys: KeyContext, key: Key): Uint8Array | undefined {

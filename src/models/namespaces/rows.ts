@@ -7,7 +7,7 @@
  *
  * Integers are big-endian in keys and little-endian in values; names are UTF-8. A namespace's id
  * never changes and its data is stored under that id, so a move rewrites only one row. Top-level
- * namespaces have the parent TOP. The namespace "global" has id 0 and no row.
+ * namespaces have the parent ROOT_PARENT_ID. The namespace "global" has id 0 and no row.
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, keyFromBytes, keyToBytes, keyU32, keyU8 } from "../../base/key.ts";

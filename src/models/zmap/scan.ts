@@ -44,7 +44,8 @@ export function* scan(
       groupKey = undefined;
     }
     const entry = readEntry(row, bytes);
-    // The rows of long keys can hold keys just outside of the range.
+    // Check the bounds again: long keys are truncated in row keys, so the scan can return some just
+    // outside the range.
     if (entry.key < begin || (end !== undefined && entry.key >= end)) continue;
     if (long) {
       groupKey = longKeyGroupOf(row);

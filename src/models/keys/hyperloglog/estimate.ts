@@ -5,7 +5,10 @@ export const REGISTERS = 2 ** INDEX_BITS;
 /** The bits of a hash in which zeros are counted. */
 export const RANK_BITS = 64 - INDEX_BITS;
 
-/** `histogram` has the number of registers with each value. */
+/**
+ * Estimates the number of distinct elements. `histogram[v]` is the number of registers with value
+ * v.
+ */
 export function estimateCardinality(histogram: Uint32Array): number {
   const share = (rank: number): number => (histogram[rank] as number) / REGISTERS;
   let sum = REGISTERS * tau(1 - share(RANK_BITS + 1));

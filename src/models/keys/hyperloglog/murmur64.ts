@@ -45,7 +45,7 @@ function fold(x: Uint64Halves): void {
 
 function multiply(x: Uint64Halves): void {
   const { high, low } = x;
-  // Products of 16 and 32 bits are exact in a double.
+  // Multiply `low` in 16-bit halves, because a 16-bit by 32-bit product is exact in a double.
   const upper = (low >>> 16) * FACTOR_LOW + Math.floor(((low & 0xffff) * FACTOR_LOW) / 0x10000);
   const carry = Math.floor(upper / 0x10000);
   x.high = (carry + Math.imul(high, FACTOR_LOW) + Math.imul(low, FACTOR_HIGH)) | 0;

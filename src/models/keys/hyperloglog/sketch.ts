@@ -19,7 +19,10 @@ const SPARSE_RANK_MAX = 32;
 const SEED = 0xadc83b19;
 
 export class Sketch {
-  /** Dense bytes, or the registers that are not empty, as index << 6 | rank in ascending order. */
+  /**
+   * The registers: a buffer in the dense encoding, or a sorted array with `index << 6 | rank` for
+   * each nonzero register.
+   */
   #registers: Buffer | number[] = [];
 
   /** Throws unless the string is a HyperLogLog. */
@@ -33,7 +36,7 @@ export class Sketch {
     this.#registers = value[4] === 0 ? Buffer.from(body) : decodeRuns(body);
   }
 
-  /** Returns whether a register has changed. */
+  /** Adds an element. Returns whether a register has changed. */
   add(element: Uint8Array): boolean {
     const { high, low } = murmur64(element, SEED);
     const rest = low >>> INDEX_BITS;
@@ -97,7 +100,7 @@ function trailingZeros(word: number): number {
   return 31 - Math.clz32(word & -word);
 }
 
-/** Three bytes hold four registers. */
+/** Reads a 6-bit register from the dense encoding, in which three bytes hold four registers. */
 function denseRank(bytes: Buffer, index: number): number {
   return (bytes.readUIntLE((index >> 2) * 3, 3) >> ((index & 3) * 6)) & 63;
 }

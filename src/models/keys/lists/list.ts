@@ -19,8 +19,8 @@ import { corruptListError, PieceTree } from "./piece-tree.ts";
 import type { ListPiece, IndexSpan } from "./piece-tree.ts";
 
 /**
- * The number of positions in a lane, chosen to fit V8's small integers. A lane fills from the
- * middle.
+ * The number of positions in a lane (an independently numbered range of element rows), chosen to
+ * fit V8's small integers. A lane fills from the middle.
  */
 const POSITIONS = 2 ** 30;
 /** For up to this many rows, point reads are cheaper than opening a range. */
@@ -56,7 +56,7 @@ export class List {
     tx.put(this.#row(piece.id, piece.start + offset), value);
   }
 
-  /** Yields the elements in a span. The list must not be modified during the iteration. */
+  /** Yields the elements in an index range. The list must not be modified during the iteration. */
   *values({ from, to }: IndexSpan, reverse: boolean): Generator<Uint8Array, void> {
     for (let done = 0; done < to - from;) {
       const { piece, offset } = this.#pieces.find(reverse ? to - 1 - done : from + done);
@@ -102,7 +102,9 @@ export class List {
     this.#collection.count -= count;
   }
 
-  /** Writes the piece tree and the header, and queues the keyspace notification. */
+  /**
+   * Writes the element order (piece-tree.ts) and the header, and queues the keyspace notification.
+   */
   save(tx: Transaction, event: string | undefined): void {
     this.#collection.state = this.#pieces.save(tx);
     this.#collection.save(tx, event);
@@ -143,7 +145,10 @@ export function elementKeySuffix(lane: number, position: number): Key {
   return keyU48(lane) + keyU32(position);
 }
 
-/** Merges the pieces of each lane into one range, from its first piece to its last. */
+/**
+ * Merges the pieces (runs of consecutive elements) that have the same lane id into one range of
+ * rows, from the first piece to the last.
+ */
 function byLane(pieces: readonly ListPiece[]): readonly ListPiece[] {
   const lanes = new Map<number, ListPiece>();
   for (const { count, id, start } of pieces) {

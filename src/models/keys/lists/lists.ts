@@ -27,7 +27,10 @@ interface Element {
 const type = keyTypes.list;
 /** An upper bound on the size of a new list's header, excluding its key. */
 const NEW_HEADER_BYTES = 128;
-/** The bytes by which removing elements from the middle of a list may grow its piece tree. */
+/**
+ * The bytes by which removing elements from the middle of a list may grow its order index
+ * (piece-tree.ts).
+ */
 const GAP_BYTES = 192;
 
 /** Implements LLEN. */
@@ -278,7 +281,7 @@ function spanIn({ length }: List, { start, stop }: ListRange): IndexSpan {
   return from < to ? { from, to } : { from: 0, to: 0 };
 }
 
-/** Up to `count` elements at one end. */
+/** Returns the index range of up to `count` elements at one end of the list. */
 function spanAt({ length }: List, end: ListEnd, count: number): IndexSpan {
   const taken = Math.min(count, length);
   return end === "left" ? { from: 0, to: taken } : { from: length - taken, to: length };

@@ -23,7 +23,10 @@ const ROOT_AT = 7;
 
 export interface ListPiece {
   readonly count: number;
-  /** The id of the lane or, in an inner node, of the child node. */
+  /**
+   * In a leaf, the id in the elements' row keys (their lane; see list.ts). In an inner node, the id
+   * of the child node.
+   */
   readonly id: number;
   readonly start: number;
 }
@@ -37,7 +40,7 @@ export interface IndexSpan {
 }
 
 interface Splice extends IndexSpan {
-  /** The piece to insert. It may be set only if the span is empty. */
+  /** The piece to insert. It may be set only if the index range to remove is empty. */
   readonly inserted: ListPiece | undefined;
   readonly removed: ListPiece[];
 }
@@ -59,7 +62,7 @@ export class PieceTree {
     this.#root = decode(state, ROOT_AT);
   }
 
-  /** Allocates an id for a new lane or node. */
+  /** Allocates an id for a new tree node or a new range of element rows (a lane; see list.ts). */
   newId(): number {
     return this.#nextId++;
   }
@@ -95,7 +98,7 @@ export class PieceTree {
     this.#spliceRoot({ from: index, to: index, inserted, removed: [] });
   }
 
-  /** Returns the removed pieces, in order. */
+  /** Removes the elements in an index range, and returns their pieces in order. */
   remove({ from, to }: IndexSpan): readonly ListPiece[] {
     const removed: ListPiece[] = [];
     this.#spliceRoot({ from, to, inserted: undefined, removed });

@@ -20,7 +20,10 @@ import { RdbOutput } from "./rdb-output.ts";
 import { rdbTypes } from "./value-parts.ts";
 import { writeStream } from "./write-stream.ts";
 
-/** Redis 5 reads version 9; the counters of streams need Redis 7. */
+/**
+ * The RDB version of dumps. Redis 5 can read version 9; only streams need a newer one (Redis 7),
+ * for their counters.
+ */
 const VERSION = 9;
 const STREAM_VERSION = 10;
 /** The number of hash fields read at a time. It is small because each field may have megabytes. */

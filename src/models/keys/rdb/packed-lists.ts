@@ -20,7 +20,8 @@ export function listpackEntries(bytes: Buffer): Generator<Buffer> {
     const size = end - at;
     let behind = 1;
     while (size >= 128 ** behind) behind++;
-    // Redis writes 16,383, 2,097,151 and 268,435,455 with a needless zero in front.
+    // Skip the extra zero byte that Redis writes before the entry lengths 16,383, 2,097,151 and
+    // 268,435,455.
     if (size === 128 ** behind - 1 && bytes[end] === 0) behind++;
     return { value, end: end + behind };
   });

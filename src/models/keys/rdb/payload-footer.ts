@@ -11,7 +11,10 @@ export function withFooter(out: RdbOutput, version: number): Buffer {
   return out.raw(checksumOf(out.written)).written;
 }
 
-/** The version is ignored: no version has changed the encoding of an existing type. */
+/**
+ * Verifies and strips the footer. Its RDB version is ignored, because no version has changed the
+ * encoding of an existing type.
+ */
 export function withoutFooter(payload: Buffer): Buffer {
   const checksum = checksumOf(payload.subarray(0, -CHECKSUM_BYTES));
   if (payload.length < FOOTER_BYTES || !checksum.equals(payload.subarray(-CHECKSUM_BYTES))) {

@@ -62,7 +62,7 @@ export function* readStream(input: RdbInput, type: number): RdbReader<void, Stre
 
 /** Skips the producer state that Redis 8 stores to detect duplicate entries. */
 function* skipProducers(input: RdbInput): RdbReader<void> {
-  // Two settings come before the producers, and two counters after them.
+  // Skip the two settings that precede the producers. Two counters follow the producers.
   for (const _ of [1, 2]) yield* input.length();
   for (let producers = yield* input.length(); producers > 0; producers--) {
     yield* input.text();

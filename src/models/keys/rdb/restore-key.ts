@@ -148,7 +148,8 @@ export class KeyBuilder {
       requireNew(ConsumerGroup.find(stream, part.name) === undefined);
       this.#group = ConsumerGroup.create(stream, part.name, part);
     } else if (part.kind === "consumer") {
-      // A group object writes all consumers that it has changed at each save, so take a new one.
+      // Save and reopen the group for each consumer, because every save() of a ConsumerGroup
+      // rewrites all consumers that the object has ever changed.
       const group = must(this.#group);
       group.save(tx);
       requireNew(group.consumer(part.name) === undefined);

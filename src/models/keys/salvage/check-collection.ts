@@ -1,8 +1,9 @@
 /**
  * Checks a list, set, sorted set or stream, and rebuilds a faulty one from what is left of it.
  *
- * The copy is written under a new id, in as many operations as it needs. Only the last one stores
- * its header. So an interrupted repair leaves the old key, and rows that the next repair removes.
+ * The rebuilt collection is written under a new id, in as many operations as it needs. Only the
+ * last one stores its header. So an interrupted repair leaves the old key, and rows that the next
+ * repair removes.
  */
 import { must } from "../../../base/assert.ts";
 import { keyAfterPrefix } from "../../../base/key.ts";
@@ -91,7 +92,8 @@ export function checkCollection(view: ReadView, stored: StoredKey): CollectionFa
 }
 
 /**
- * Yields the operations that write the recovered parts under a new id. Returns the copy's header.
+ * Yields the operations that write the recovered parts under a new id. Returns the rebuilt key's
+ * header.
  */
 function* copy({ space, key, header }: StoredKey, parts: Iterable<ValuePart>, id: Key) {
   const row = space.header(key);

@@ -14,8 +14,8 @@ import type { MemberPage } from "../members.ts";
 
 const HASH_BYTES = 4;
 /**
- * A random member is picked among this many rows, because the first row after a wide gap would be
- * favoured.
+ * A random member is picked among this many rows after a random hash. Always taking the first row
+ * would favour members that follow a wide gap between hashes.
  */
 const WINDOW_ROWS = 32;
 
@@ -71,7 +71,8 @@ export class MemberSet {
   /** Returns up to `count` distinct random members. A negative count allows repeats. */
   sample(count: number, random: Random): Key[] {
     const { size } = this;
-    // An adversary can give many members the same hash. Growing the window still reaches them all.
+    // Widen the window of candidate rows after each repeated draw, so that all members can be drawn
+    // even if an adversary gave many the same hash.
     let window = WINDOW_ROWS;
     const seen = new Set<Key>();
     const draw = (): Key => {

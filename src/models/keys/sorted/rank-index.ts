@@ -191,8 +191,8 @@ export class RankIndex {
   }
 
   /**
-   * Replaces the slot at the end of `path` with zero or two slots, splitting or removing nodes as
-   * needed.
+   * Replaces the node entry at the end of `path` with zero or two entries, splitting or removing
+   * nodes as needed.
    */
   #replace(path: readonly Step[], others: readonly RankNodeSlot[]): void {
     const { node, at } = path.at(-1) as Step;
@@ -210,7 +210,7 @@ export class RankIndex {
     else this.#replace(above, halves);
   }
 
-  /** Creates a node and returns the parent slot that points to it. */
+  /** Creates a node and returns the entry that points to it from its parent. */
   #newNode(slots: readonly RankNodeSlot[]): RankNodeSlot {
     const node = new RankNode(this.#nextId++, noBytes, noBytes);
     node.slots = slots;

@@ -2,11 +2,11 @@
  * A node of the rank index. It is stored as two rows, because its counts change with every write
  * but its shape rarely does:
  *
- *   counts   for each slot: u32 number of members below it
- *   shape    for each slot: u32 child (0 for a block), u32 end offset of its start key;
+ *   counts   for each entry: u32 number of members below it
+ *   shape    for each entry: u32 child (0 for a block), u32 end offset of its start key;
  *            then all start keys
  *
- * A slot covers the sort keys from its start key up to the next slot's. The first start key is
+ * An entry covers the sort keys from its start key up to the next entry's. The first start key is
  * ignored.
  */
 import { decodeLatin1 } from "../../../base/buffer-view.ts";
@@ -50,7 +50,7 @@ export class RankNode {
     return decodeLatin1(this.shape, this.#startOffset(at), this.#startOffset(at + 1));
   }
 
-  /** Returns the index of the slot that covers the sort key `place`. */
+  /** Returns the index of the node entry that covers the sort key `place`. */
   find(place: Key): number {
     let low = 1;
     let high = this.length;
@@ -78,7 +78,7 @@ export class RankNode {
     });
   }
 
-  /** Replaces all slots. A node without slots is deleted when the index is saved. */
+  /** Replaces all entries of the node. An empty node is deleted when the index is saved. */
   set slots(slots: readonly RankNodeSlot[]) {
     const starts = slots.map(({ start }) => start).join("");
     let end = SLOT_BYTES * slots.length;

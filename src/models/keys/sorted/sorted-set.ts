@@ -221,7 +221,10 @@ export class SortedSet {
     return start < end ? this.#view.range(this.#order + start, this.#order + end, options) : [];
   }
 
-  /** Maps each row of a group of tied long members to the member that belongs at that position. */
+  /**
+   * Sorts long members with the same score and first bytes, whose rows are in hash order. Maps each
+   * row to the member that belongs at its position.
+   */
   #tied(prefix: Key): ReadonlyMap<Key, Key> {
     const limit = new ResultLimit();
     const rows: Key[] = [];

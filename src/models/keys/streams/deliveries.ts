@@ -188,7 +188,7 @@ function hasGapsFrom({ length, state }: StreamCounters, id: StreamId): boolean {
 }
 
 /**
- * Returns the number of entries ever added up to `id`, or UNKNOWN unless `id` is at an end of the
+ * Returns the number of entries ever added up to `id`, or ENTRIES_READ_UNKNOWN unless `id` is at an end of the
  * stream.
  */
 export function entriesAddedUpTo(stream: StreamCounters, id: StreamId): number {

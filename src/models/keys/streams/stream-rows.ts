@@ -14,12 +14,15 @@ export interface StreamState {
   /** The highest id that XDEL has removed. */
   maxDeletedId: StreamId;
   /**
-   * The last id and entry count of the first closed block. The count is 0 if there is no closed
-   * block.
+   * The last id and entry count of the oldest closed block (a group of entries that is no longer
+   * appended to). The count is 0 if there is none.
    */
   headLastId: StreamId;
   headCount: number;
-  /** The number of entries in the open block. `openAdded` also counts those deleted since. */
+  /**
+   * The number of entries in the open block, which receives new entries. `openAdded` also counts
+   * deleted ones.
+   */
   openCount: number;
   openAdded: number;
   /** The bytes added to the open block, capped at the block size limit. */

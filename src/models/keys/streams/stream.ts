@@ -143,7 +143,7 @@ export class Stream {
     state.entriesAdded++;
   }
 
-  /** Returns whether the entry existed. */
+  /** Deletes an entry. Returns whether it existed. */
   delete(tx: Transaction, id: StreamId): boolean {
     const { state } = this;
     const [block] = this.has(id) ? this.#blocksFrom(id) : [];
@@ -157,7 +157,7 @@ export class Stream {
     return true;
   }
 
-  /** Returns how many entries were removed. */
+  /** Removes the oldest entries as `trim` specifies. Returns how many were removed. */
   trim(tx: Transaction, trim: StreamTrimOptions): number {
     const { state, length } = this;
     const head = this.#head();
@@ -169,7 +169,8 @@ export class Stream {
 
   /** Sets the stream's last id, which must not be less than the id of its last entry. */
   setLastId(tx: Transaction, id: StreamId): void {
-    // New entries belong to the open block, so no closed block may end above the id.
+    // Make a closed block that ends above `id` end at `id`, because new entries must fall into the
+    // open block.
     const [block] = this.#blocksFrom(id);
     if (block?.isOpen === false) {
       this.#putBlock(tx, { ...block, count: 0 });
