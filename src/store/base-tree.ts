@@ -58,13 +58,16 @@ export interface TreeSnapshot extends Snapshot {
   readonly pinnedBytes: number;
 }
 
-/** An absolute change: replaying it any number of times, in order, gives the same tree. */
+/**
+ * A change that does not depend on the old value, so that replaying mutations in order any number
+ * of times gives the same tree.
+ */
 export type Mutation =
   | { readonly kind: "put"; readonly key: Key; readonly value: Uint8Array }
   | { readonly kind: "delete"; readonly key: Key }
   | { readonly kind: "deleteRange"; readonly start: Key; readonly end: Key | undefined };
 
-/** Returns the number of rows that the next slice of a flush needs to keep up with new writes. */
+/** Returns how many rows the next commit of a flush must write to keep up with new writes. */
 export type FlushPace = () => number;
 
 export interface BaseTreeStats {

@@ -7,7 +7,7 @@ export function borrowedRow(key: Key, value: Uint8Array): Row {
   return [key, value, true] as unknown as Row;
 }
 
-/** The row itself, or a copy of it if it is borrowed. */
+/** Returns a row that the caller may keep. It is copied if its value is in a reused read buffer. */
 export function ownedRow(row: Row): Row {
   if (row.length === 2) return row;
   const copy = allocateBuffer(row[1].length);

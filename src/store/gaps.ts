@@ -15,7 +15,10 @@ import type { HiddenRanges, KeySpan } from "./range-tombstones.ts";
 
 /** The minimum number of tombstones in a gap. Stepping over fewer is cheaper than a seek. */
 export const GAP_ROWS_MIN = 8;
-/** At this number all gaps are discarded, since most of them are then fragments left by puts. */
+/**
+ * The maximum number of gaps. Beyond it all are discarded, since most are then fragments left by
+ * puts.
+ */
 const GAPS_MAX = 16_384;
 
 export class TombstoneGaps {
@@ -25,7 +28,9 @@ export class TombstoneGaps {
     this.#ranges = ranges;
   }
 
-  /** The ranges of the gaps. The result is valid until the gaps change. */
+  /**
+   * The key ranges known to contain only deleted rows. The result is valid until the next change.
+   */
   get current(): HiddenRanges {
     return this.#ranges.current;
   }
@@ -58,8 +63,8 @@ export class TombstoneGaps {
   }
 
   /**
-   * Trims the gap, if any, at which a scan of `span` would start. Returns undefined if nothing is
-   * left.
+   * Narrows the key range `span` so that a scan starts past any known run of deleted rows. Returns
+   * undefined if nothing is left.
    */
   skip(span: KeySpan, reverse: boolean): KeySpan | undefined {
     if (reverse) {

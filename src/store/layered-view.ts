@@ -91,7 +91,7 @@ class BaseSource implements EntrySource {
     this.#options = { reverse, borrows: where !== undefined };
   }
 
-  /** Throws for a damaged row. */
+  /** The current row's value. Throws if the row is damaged. */
   get value(): Entry | undefined {
     return this.#row?.[1];
   }
@@ -124,7 +124,10 @@ class BaseSource implements EntrySource {
   }
 }
 
-/** Opens the cursors of one scan, and tracks consecutive tombstones in order to record gaps. */
+/**
+ * Opens the cursors of one scan, and records long runs of tombstones so that later scans can skip
+ * them (gaps.ts).
+ */
 class LayeredScan implements TombstoneObserver {
   readonly #view: LayeredView;
   readonly #span: KeySpan;
@@ -174,7 +177,8 @@ class LayeredScan implements TombstoneObserver {
       if (gaps?.has(key) !== true) continue;
       const { start, end } = this.#span;
       const rest = this.#reverse ? { start, end: `${key}\0` } : { start: key, end };
-      // Count a skipped gap as half of the threshold, so that two consecutive gaps are merged.
+      // Count a skipped gap (a known run of tombstones) as half of GAP_ROWS_MIN, so that two
+      // consecutive gaps are recorded as one.
       this.#tombstones += GAP_ROWS_MIN / 2;
       return this.#jump(this.#sources.slice(upper), gaps.skip(rest, this.#reverse));
     }

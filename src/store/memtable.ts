@@ -31,8 +31,9 @@ import type { HiddenRanges, KeySpan } from "./range-tombstones.ts";
 /** The estimated memory of a deleted range: two short strings on the heap and their tree slots. */
 const RANGE_BYTES = 480;
 /**
- * Checking this many writes against a gap costs as much as stepping over one of its tombstones
- * again.
+ * A run of tombstones found in an older image is recorded (gaps.ts) only if at most this many
+ * writes per tombstone have happened since. Checking more writes would cost more than scanning the
+ * tombstones again.
  */
 const WRITES_PER_TOMBSTONE = 128;
 /**
@@ -147,7 +148,10 @@ export class Memtable {
     hideRange(this.#hidden, start, end);
   }
 
-  /** Records a gap that a reader found at `version`, excluding the keys that were put since. */
+  /**
+   * Records a key range in which a scan at `version` found only deleted rows, excluding the keys
+   * that were put since.
+   */
   addGap(gap: KeySpan, version: number): void {
     const { rows } = this;
     const gaps = (this.#gaps ??= new TombstoneGaps());
@@ -168,8 +172,8 @@ export class Memtable {
   }
 
   /**
-   * Marks the entries in a range as removed. It skips known gaps, because models repeatedly delete
-   * growing ranges with the same start.
+   * Marks the entries in a range as removed. It skips parts that are known to be deleted, because
+   * models repeatedly delete growing ranges with the same start.
    */
   #sweep({ start, end }: KeySpan): void {
     const { rows } = this;

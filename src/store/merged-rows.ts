@@ -12,7 +12,10 @@ import { unreadableRow } from "./unreadable-row.ts";
 export interface EntrySource {
   readonly key: Key | undefined;
   readonly value: Uint8Array | null | undefined;
-  /** Goes to the first entry of the span in the scan's direction; advance() stays inside it. */
+  /**
+   * Goes to the first entry of the key range in the scan's direction; advance() stays inside the
+   * range.
+   */
   seek(span: KeySpan): void;
   advance(): void;
   /**
@@ -40,7 +43,7 @@ export class VisibleSource implements EntrySource {
   readonly #hidden: readonly HiddenRanges[];
   readonly #reverse: boolean;
   #span: KeySpan = { start: "", end: "" };
-  /** The part of the span around the current key in which nothing is hidden. */
+  /** The key range around the current key that no newer layer has deleted. */
   #gap: KeySpan = this.#span;
 
   constructor(source: EntrySource, hidden: readonly HiddenRanges[], reverse: boolean) {
@@ -147,7 +150,8 @@ export class MergedRows implements IterableIterator<Row> {
       if (value !== null && --this.#left <= 0) this.return();
       else this.#advancePast(this.#sources, key);
       if (value === null) continue;
-      // Copy borrowed values, because other code may read from the tree before the next call.
+      // Copy values that are in a reused read buffer, because other code may read from the tree
+      // before the next call.
       if (this.#where !== undefined) for (const each of this.#sources) each.keep?.();
       if (value) return { done: false, value: [key, value] };
       if (damage !== undefined) return { done: false, value: unreadableRow(key, () => damage) };
@@ -159,7 +163,7 @@ export class MergedRows implements IterableIterator<Row> {
     try {
       if (this.#where?.(value) === false) return null;
     } catch (error) {
-      // for...of does not close an iterator that throws.
+      // Close the cursors here, because for...of does not close an iterator that throws.
       this.return();
       throw error;
     }

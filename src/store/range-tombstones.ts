@@ -19,7 +19,10 @@ export interface KeySpan {
   readonly end: Key | undefined;
 }
 
-/** Returns whether `key` is hidden, given the end of the last range that starts at or before it. */
+/**
+ * Returns whether `key` is in a deleted range, given the end of the last range that starts at or
+ * before it.
+ */
 export function isKeyHidden(floorEnd: Key | null | undefined, key: Key): boolean {
   return floorEnd === null || (floorEnd !== undefined && key < floorEnd);
 }
@@ -54,7 +57,7 @@ function later(a: Key | null, b: Key | null): Key | null {
 
 function ignore(): void {}
 
-/** Returns the first part of `span` that none of the sets hides. */
+/** Returns the first part of the key range `span` that no deleted range in `sets` covers. */
 export function firstVisibleSpan(
   sets: readonly HiddenRanges[],
   span: KeySpan,
@@ -80,7 +83,7 @@ export function firstVisibleSpan(
   return { start, end };
 }
 
-/** Returns the last part of `span` that none of the sets hides. */
+/** Returns the last part of the key range `span` that no deleted range in `sets` covers. */
 export function lastVisibleSpan(sets: readonly HiddenRanges[], span: KeySpan): KeySpan | undefined {
   let end = span.end;
   for (let moved = true; moved;) {

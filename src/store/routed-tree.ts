@@ -171,7 +171,7 @@ function isRouted(routes: readonly Route[], key: Key): boolean {
   return false;
 }
 
-/** Returns the routes that overlap the span, clipped to the span. */
+/** Returns the routes that overlap a key range, clipped to that range. */
 function partsWithin(routes: readonly Route[], { start, end }: KeySpan): Route[] {
   const parts: Route[] = [];
   for (const route of routes) {
@@ -192,7 +192,8 @@ function mutationsOf(
   forRouted: boolean,
 ): Iterable<Mutation> {
   const own = routes.filter((route) => route.isRouted === forRouted);
-  // A memtable can seek to the ranges. Filtering all of its entries would block the event loop.
+  // Let a memtable seek to this tree's key ranges, because filtering all its entries would block
+  // the event loop.
   if (mutations instanceof ImageMutations) return mutations.within(own);
   return { [Symbol.iterator]: () => filtered(mutations, own) };
 }

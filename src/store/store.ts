@@ -124,7 +124,8 @@ export class Store {
   readonly #base: BaseTree;
   #active = new Memtable();
   /**
-   * The frozen layers, newest first. Marks share this array, so it is replaced instead of modified.
+   * The frozen layers, newest first. States captured by mark() share this array, so it is replaced
+   * instead of modified.
    */
   #frozen: readonly FrozenLayer[] = [];
   #version = 0;
@@ -193,14 +194,14 @@ export class Store {
     };
   }
 
-  /** Writes a row at the tip. The value may be kept, so it must not change any more. */
+  /** Writes a row to the active memtable. The value may be kept, so it must not change any more. */
   put(key: Key, value: Uint8Array): void {
     checkRowKey(key);
     this.#version++;
     this.#active.set(key, value);
   }
 
-  /** Deletes a row at the tip. The row does not have to exist. */
+  /** Deletes a row in the active memtable. The row does not have to exist. */
   delete(key: Key): void {
     if (key.length > keyBytesMax || key.length === 0) return;
     this.#version++;
@@ -221,20 +222,23 @@ export class Store {
     return new Mark(this.#version, this.#tipLayers());
   }
 
-  /** Returns a view of a mark that is valid only in the current tick of the event loop. */
+  /**
+   * Returns a view of a state captured by mark(). It is valid only in the current tick of the event
+   * loop.
+   */
   view(mark: TipMark): ReadView {
     return this.#checked(mark);
   }
 
   /**
-   * Returns a view of a mark that is valid until release(). Until then, the base tree cannot reuse
-   * freed pages.
+   * Returns a view of a state captured by mark(), valid until release(). Until then, the base tree
+   * cannot reuse freed pages.
    */
   snapshot(mark: TipMark): TreeSnapshot {
     const { top, layers } = this.#checked(mark);
     const base = this.#base.snapshot();
-    // The snapshot needs its own layer objects. A flush empties the mark's layers, and the pinned
-    // base tree would not have their rows.
+    // Give the snapshot its own layer objects. A flush empties the shared ones, and the pinned base
+    // tree would not have their rows.
     const held = layers.map((layer) => new MemtableLayer(layer.image));
     this.#snapshotCount++;
     return new StoreSnapshot(new LayeredView(top, held, base), base, () => {
@@ -243,11 +247,12 @@ export class Store {
     });
   }
 
-  /** Resets the tip to the mark. Marks that were taken after it become invalid. */
+  /** Undoes all writes since `mark` was captured. States captured after it become invalid. */
   rollback(mark: TipMark): void {
     const { top, layers, version } = this.#checked(mark);
     if (version === this.#flushedVersion) {
-      // The mark's rows are in the base tree, or in the layer that is being flushed.
+      // Start with an empty memtable: all rows of the restored state are in the base tree, or in
+      // the layer that is being flushed.
       this.#active = new Memtable();
       this.#frozen = this.#frozen.filter((layer) => layer.version <= version);
     } else {

@@ -6,14 +6,17 @@ import type { LogIndex } from "../../base/ids.ts";
 import { openEnvironment, readMeta } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
 
-/** Resolves with the copy's applied index. Throws NOT_FOUND when there is no tree. */
+/**
+ * Copies the tree in `directory` to `to`, and resolves to the index of the last log record that it
+ * contains. Throws NOT_FOUND when there is no tree.
+ */
 export async function copyLmdbTree(directory: string, to: string): Promise<LogIndex> {
   const source = openEnvironment(directory, { readOnly: true });
   try {
     mkdirSync(to, { recursive: true, mode: 0o700 });
     const file = join(to, "base.mdb");
     await source.root.backup(file, false);
-    // LMDB creates the file readable by all users.
+    // Restrict the file to its owner, because LMDB creates it readable by all users.
     chmodSync(file, 0o600);
   } catch (error) {
     throw lmdbError(error, "copy", source.file);

@@ -28,7 +28,10 @@ interface Commit {
 }
 
 export class HeldLmdbFile {
-  /** The bounds of the copy's applied index, which lies between `appliedMin` and `appliedMax`. */
+  /**
+   * The last log record applied to the pinned commit has an index between `appliedMin` and
+   * `appliedMax`.
+   */
   readonly appliedMin: number;
   readonly appliedMax: number;
   readonly #environment: LmdbEnvironment;
@@ -48,7 +51,10 @@ export class HeldLmdbFile {
     this.appliedMax = newestApplied(environment);
   }
 
-  /** Holds the newest commit of the tree in `directory`. Throws NOT_FOUND when there is no tree. */
+  /**
+   * Pins the newest commit of the tree in `directory`, so that it stays readable. Throws NOT_FOUND
+   * when there is no tree.
+   */
   static async open(disk: Disk, directory: string): Promise<HeldLmdbFile> {
     const environment = openEnvironment(directory, { readOnly: true });
     let reader: Transaction | undefined;
@@ -68,15 +74,15 @@ export class HeldLmdbFile {
     }
   }
 
-  /** Size of the copy. */
+  /** The size of the file as of the pinned commit. */
   get byteLength(): number {
     const { pageBytes, lastPage } = this.#commit.meta;
     return pageBytes * (lastPage + 1);
   }
 
   /**
-   * Yields the copy in pieces that reuse one buffer. `pieceBytes` must be a multiple of the page
-   * size.
+   * Yields the file's contents as of the pinned commit, in pieces that reuse one buffer.
+   * `pieceBytes` must be a multiple of the page size.
    */
   async *bytes(pieceBytes: number): AsyncGenerator<Buffer, void> {
     const { meta, bytes } = this.#commit;
@@ -89,8 +95,8 @@ export class HeldLmdbFile {
         piece.writeBigUInt64LE(BigInt(page), page * meta.pageBytes);
       }
       yield piece.subarray(0, count);
-      // The file can be shorter, because LMDB never writes final pages that it allocated and freed
-      // again.
+      // Stop at a short read, which is valid: LMDB never writes final pages that it allocated and
+      // freed again.
       if (count < piece.length) return;
     }
   }

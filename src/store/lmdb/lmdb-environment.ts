@@ -36,7 +36,7 @@ import { latin1KeyEncoder, RowCodec } from "./row-codec.ts";
 export type RowDatabase = Database<Buffer | number, Key>;
 
 /**
- * The number of reader slots, at 64 bytes each. Without a free slot, nothing can be read or
+ * The size of LMDB's reader table, at 64 bytes per slot. If it is full, nothing can be read or
  * written.
  */
 const readersMax = 4096;

@@ -44,7 +44,7 @@ export class LmdbRows implements IterableIterator<Row> {
     this.#entries = rows.getRange(lmdbRange(span, options))[Symbol.iterator]();
   }
 
-  /** Returns the keys in a span without reading their values. */
+  /** Returns the keys in a key range without reading their values. */
   static keys({ rows }: LmdbEnvironment, span: Span): Iterable<Key> {
     return rows.getKeys(lmdbRange(span, {}));
   }

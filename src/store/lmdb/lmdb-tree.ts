@@ -50,14 +50,14 @@ import { RowCache } from "./row-cache.ts";
 import { SliceWriter } from "./slice-writer.ts";
 
 /**
- * The bounds on the rows per slice. The minimum blocks the event loop for about 2 ms. Slices grow
- * only to keep up with new writes.
+ * The bounds on the rows per slice (one commit of a flush). The minimum blocks the event loop for
+ * about 2 ms. Slices grow only to keep up with new writes.
  */
 const sliceRowsMin = 1000;
 const sliceRowsMax = 8000;
 /**
- * The free disk space required per row of a larger slice. Each row may copy one page, and these
- * copies may use a sixteenth of the free space.
+ * The free disk space required per row for a commit above the minimum size. Each row may make LMDB
+ * copy one page, and these copies may use a sixteenth of the free space.
  */
 const freeBytesPerRow = 16 * 4096;
 const cacheBytesMax = 128 * 1024 * 1024;
@@ -81,7 +81,7 @@ export class LmdbTree implements BaseTree {
   #appliedIndex: LogIndex;
   #writing: Promise<void> | undefined = undefined;
   #writer: SliceWriter | undefined = undefined;
-  /** The pin of the newest commit, while it has holders. */
+  /** The shared read transaction of the newest commit, while anything uses it. */
   #newestPin: PinnedCommit | undefined = undefined;
   readonly #pins = new Set<PinnedCommit>();
   readonly #replaced: ReplacedPages;
@@ -224,7 +224,7 @@ export class LmdbTree implements BaseTree {
     const lost = new CronosError("UNAVAILABLE", `Cannot continue reading ${file}: ${state}`);
     for (const pin of this.#pins) pin.invalidate(lost);
     this.#pins.clear();
-    // The failed commit may have reached the file.
+    // Clear the row cache, because the failed commit may still have reached the file.
     this.#cache.clear();
     this.#lastCommit = undefined;
     this.#newestPin = undefined;

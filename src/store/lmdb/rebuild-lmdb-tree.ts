@@ -23,11 +23,13 @@ import { checkMapCanGrow } from "./map-size.ts";
 import { repairRow } from "./repair-row.ts";
 import type { DamagedRow } from "./repair-row.ts";
 
-/** A slice is committed when it reaches either of these limits. */
+/** The maximum rows and bytes that are copied in one commit. */
 const sliceRowsMax = 10_000;
 const sliceBytesMax = 16 * 1024 * 1024;
 
-/** The tree in `directory` must be locked by the caller, and not be open. */
+/**
+ * Rewrites the tree in `directory` in key order. It must be locked by the caller, and not be open.
+ */
 export async function rebuildLmdbTree(directory: string): Promise<void> {
   const place = join(directory, "rebuilt");
   // Remove the leftovers of an interrupted rebuild.
@@ -35,7 +37,7 @@ export async function rebuildLmdbTree(directory: string): Promise<void> {
   mkdirSync(place, 0o700);
   try {
     await copyRows(directory, place);
-    // The lock file lists readers of the old file.
+    // Remove the lock file, because it lists readers of the old data file.
     rmSync(join(directory, "base.mdb-lock"), { force: true });
     renameSync(join(place, "base.mdb"), join(directory, "base.mdb"));
     syncDirectory(directory);

@@ -30,7 +30,7 @@ const LINE_WORDS = 16;
 const ENTRY_WORDS_MAX = 1024;
 const POSITION_MAX = 2 ** 31 - 4 * ENTRY_WORDS_MAX;
 const FIRST_RING_WORDS = 64 * 1024;
-/** There is a slot for each 64 bytes of the ring. */
+/** Sizes the hash table so that it has one slot for every 64 bytes of the ring buffer. */
 const RING_WORDS_PER_BUCKET = 128;
 /** Copies of values are cut from buffers of this size. */
 const SLAB_WORDS = 8 * 1024;
@@ -53,7 +53,7 @@ export class RowCache {
   #slots = new Int32Array(BUCKET_WORDS);
   /** The position of the next entry. It starts at 1, because position 0 marks an empty slot. */
   #head = 1;
-  /** The slot that #find() found. */
+  /** The hash table slot of the last key that #find() found. */
   #found = 0;
   #slabMemory = new ArrayBuffer(0);
   #slab = new Int32Array(0);

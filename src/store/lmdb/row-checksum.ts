@@ -18,7 +18,8 @@ const tables = Int32Array.from({ length: 4 * 256 }, (_, at) => {
 export function rowChecksum(key: Key, value: Uint8Array): number {
   const table = tables;
   let crc = value.length > LOOP_BYTES_MAX ? ~crc32(value) : valueCrc(table, value);
-  // Point reads and flushes have just packed this key, so the result is cached.
+  // packKey() is cheap here: point reads and flushes have just packed the same key, and it caches
+  // the result.
   const { words } = packKey(key);
   const length = words[0] as number;
   for (let at = 1; at <= length >> 2; at++) crc = addWord(table, crc, words[at] as number);
@@ -38,7 +39,7 @@ function valueCrc(table: Int32Array, value: Uint8Array): number {
   return crc;
 }
 
-/** The word is big-endian. */
+/** Adds the four bytes of a big-endian word to the CRC. */
 function addWord(table: Int32Array, crc: number, word: number): number {
   return (
     (table[768 + ((crc ^ (word >>> 24)) & 0xff)] as number) ^

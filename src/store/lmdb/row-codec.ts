@@ -62,7 +62,7 @@ export class RowCodec {
   readonly #views = new Map<number, Buffer>();
   #viewed: Uint8Array | undefined = undefined;
 
-  /** `file` is named in errors. */
+  /** `file` is the path to show in error messages. */
   constructor(file: string, nameDamage?: DamageNamer) {
     this.#file = file;
     this.#nameDamage = nameDamage;

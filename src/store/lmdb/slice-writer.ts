@@ -33,7 +33,7 @@ export class SliceWriter {
   #bytes = 0;
   /** The writes that have not been applied to the row cache yet. */
   #changes: RowChange[] = [];
-  /** The stored values of a slice. LMDB reads them until its commit has ended. */
+  /** The buffer for one commit's encoded values. LMDB reads from it until that commit has ended. */
   readonly #memory = Buffer.allocUnsafeSlow(SLICE_BYTES_MAX).buffer;
   /** The smallest and the largest key of the slice; "" while it has none. */
   #first: Key = "";
@@ -50,7 +50,10 @@ export class SliceWriter {
     return this.#next.done === true && this.#rangeLeft === undefined;
   }
 
-  /** Whether the newest slice may change the row. Its old value must not be cached then. */
+  /**
+   * Whether the latest batch of writes may change the row, in which case its old value must not be
+   * cached.
+   */
   mayChange(key: Key): boolean {
     return key <= this.#last && key >= this.#first;
   }

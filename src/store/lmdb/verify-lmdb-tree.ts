@@ -101,7 +101,8 @@ async function countRows(
       if (total.rows % rowsPerTick === 0) await new Promise<void>((resolve) => onNextTick(resolve));
     }
   } catch (error) {
-    // A whole page is damaged, so the scan cannot reach the rows after it.
+    // Report the error and stop: a whole page is damaged, so the scan cannot reach the rows after
+    // it.
     if (!(error instanceof CronosError)) throw error;
     report(error);
   }

@@ -24,13 +24,15 @@ export class ImageMutations implements Iterable<Mutation> {
   readonly #source: ImageSource;
   readonly #spans: readonly KeySpan[];
 
-  /** The spans must be in key order and must not overlap. */
+  /** `spans` are the key ranges to include. They must be in key order and must not overlap. */
   constructor(source: ImageSource, spans: readonly KeySpan[]) {
     this.#source = source;
     this.#spans = spans;
   }
 
-  /** Returns only the mutations within `spans`. Entries between the spans are not visited. */
+  /**
+   * Returns only the mutations within the given key ranges. Entries between them are not visited.
+   */
   within(spans: readonly KeySpan[]): ImageMutations {
     return new ImageMutations(this.#source, spans);
   }
@@ -73,7 +75,7 @@ function nextEntries(image: MemtableImage, cursor: SpanCursor): Mutation[] {
   return mutations;
 }
 
-/** Yields the deleted ranges, clipped to the span. */
+/** Yields the deleted ranges, clipped to the key range `span`. */
 function* rangesWithin(hidden: HiddenRanges, span: KeySpan): IterableIterator<Mutation> {
   const ranges = new TreeCursor(hidden);
   ranges.seekBefore(span.start);

@@ -192,8 +192,8 @@ export class KeyOrder {
   }
 
   /**
-   * Recomputes a node's prefix and heads after a split, since its narrower bounds may share more
-   * bytes.
+   * Recomputes a node's shared key prefix, and the four key bytes cached in each slot, after a
+   * split. Its narrower bounds may share more bytes.
    */
   #extendPrefix(node: number, slotWords: number): void {
     const { words } = this.nodes;

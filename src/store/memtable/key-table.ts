@@ -8,7 +8,7 @@ import { unpackKey } from "../packed-key.ts";
 import type { PackedKey } from "../packed-key.ts";
 import { WordList } from "./word-list.ts";
 
-/** A slot has the hash and the id of a key. At most half of the slots are used. */
+/** A hash table slot has two words: a key's hash and its id. At most half of the slots are used. */
 const SLOT_WORDS = 2;
 /**
  * Keys that need more probes than this go into a Map. The hash function is public, so a client

@@ -9,15 +9,15 @@ import { UNWRITTEN } from "./versioned-rows.ts";
 import type { RowsReader, VersionedRows } from "./versioned-rows.ts";
 
 /**
- * Iterates over the ids of the keys in a span. It may also visit keys beyond the span that were
- * added after seek().
+ * Iterates over the ids of the keys in a key range. It may also visit keys beyond the range that
+ * were added after seek().
  */
 export class SpanCursor {
   /** The id of the current key, or 0 at the end. */
   id = 0;
   readonly #cursor: KeyOrderCursor;
   readonly #reverse: boolean;
-  /** The id of the first key beyond the span, in the direction of the scan. */
+  /** The id of the first key beyond the scanned range, in the direction of the scan. */
   #stop = 0;
 
   constructor(rows: VersionedRows, reverse = false) {

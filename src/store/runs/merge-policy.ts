@@ -44,7 +44,7 @@ function hasGarbage(entries: readonly RunEntry[]): boolean {
     puts += run.info.puts;
     tombstones += run.info.tombstones;
   }
-  // A partition without rows contains only useless tombstones and deleted ranges.
+  // Always merge a partition without rows, since its tombstones and deleted ranges are useless.
   if (puts === 0) return true;
   garbageBytes += (tombstones * bytes) / puts;
   return garbageBytes * 100 >= bytes * garbagePercentMax;

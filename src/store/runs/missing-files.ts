@@ -1,6 +1,6 @@
 /**
- * Checks for missing files of a run tree. Startup and verification share them, so that both report
- * the same errors.
+ * Detects missing files of a run tree. Startup and verification share these checks, so that both
+ * report the same errors.
  */
 import { dirname } from "node:path";
 import { CronosError } from "../../base/errors.ts";

@@ -66,7 +66,8 @@ export class PageCache {
     if (slot.pages.get(slot.offset) === slot) slot.pages.delete(slot.offset);
     this.#bytes -= slot.page.bytes.length + overheadBytes;
     const last = must(this.#slots.pop());
-    // The newest page fills the free slot. Advance the hand, or that page would be evicted next.
+    // Move the newest page into the evicted page's slot, and advance the CLOCK hand so that it is
+    // not evicted next.
     if (last !== slot) this.#slots[this.#hand++] = last;
   }
 }

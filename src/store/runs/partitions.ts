@@ -28,7 +28,10 @@ export interface PartitionRule {
 /** A run of a partition, with the amount of its data that deleted ranges of newer runs hide. */
 export interface RunEntry {
   readonly run: Run;
-  /** The number of hidden rows with a value, minus the number of hidden tombstones. */
+  /**
+   * The number of rows with a value that newer range deletions cover, minus the tombstones that
+   * they cover.
+   */
   readonly hiddenRows: number;
   readonly hiddenBytes: number;
 }
@@ -136,7 +139,7 @@ export class Partitions {
     return new Partitions(partitions.values());
   }
 
-  /** Yields the partitions that overlap the span, in key order or in reverse. */
+  /** Yields the partitions that overlap a key range, in key order or in reverse. */
   *within({ start, end }: KeySpan, reverse = false): IterableIterator<Partition> {
     const prefixes = this.#prefixes;
     let first = lowerBound(prefixes, start);
@@ -155,7 +158,7 @@ export function partitionSpan(prefix: Key): KeySpan {
   return { start: prefix, end: keyAfterPrefix(prefix) };
 }
 
-/** Returns the intersection of two spans, or undefined if it is empty. */
+/** Returns the intersection of two key ranges, or undefined if it is empty. */
 export function intersectSpans(a: KeySpan, b: KeySpan): KeySpan | undefined {
   const start = a.start > b.start ? a.start : b.start;
   let end = a.end ?? b.end;

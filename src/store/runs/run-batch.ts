@@ -201,7 +201,7 @@ export class RunBatch {
   }
 }
 
-/** Plans which runs of a partition survive the deleted spans, and which ranges must be stored. */
+/** Plans which runs of a partition survive the range deletions, and which ranges must be stored. */
 function planRanges(
   { prefix, entries }: Partition,
   deleted: readonly KeySpan[],
@@ -231,8 +231,8 @@ function withoutCovered(entries: readonly RunEntry[], deleted: readonly KeySpan[
     const { run } = entry;
     const isNeeded = left.length > 0 && run.info.rangeCount > 0;
     const hasRows = run.entryCount > 0 && !deleted.some((span) => covers(span, run));
-    // The tombstones of a covered run can be dropped, because the rows that they hide are covered
-    // too.
+    // A run that is entirely within the deleted ranges is dropped with its tombstones, because the
+    // rows that they hide are in those ranges too.
     if (isNeeded || hasRows) left.push(entry);
   }
   return left.toReversed();

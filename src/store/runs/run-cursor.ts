@@ -61,10 +61,10 @@ export class RunCursor implements EntrySource {
 
   /**
    * Moves to the next leaf if the current one is exhausted, and loads the key if it is within the
-   * span.
+   * scanned range.
    */
   #settle(): void {
-    // A leaf can be empty, because a repair clears damaged leaves.
+    // Loop to skip empty leaves, which a repair leaves in place of damaged ones.
     while (this.#entry < 0 || this.#entry >= must(this.#leaf).count) {
       if (!this.#nextLeaf()) return this.close();
     }

@@ -93,8 +93,8 @@ export class BloomFilterBuilder {
   }
 
   /**
-   * Sets the filter's bits, at about 15 ns per key. It yields the same array after each batch so
-   * that the caller can pause.
+   * Sets the filter's bits, at about 15 ns per key. It yields the same array after each batch, so
+   * that the caller can let the event loop run.
    */
   *fill(): IterableIterator<Uint8Array> {
     const { blocks } = this;

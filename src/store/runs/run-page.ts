@@ -215,16 +215,16 @@ export class RunPage {
   }
 
   /**
-   * Searches a group whose leader sorts before `target` and shares its first `common` bytes with
-   * it.
+   * Searches a prefix-compression group whose first key sorts before `target` and shares `common`
+   * leading bytes with it.
    */
   #findInGroup(group: number, target: Key, common: number): number {
     const first = group * groupEntries;
     const end = Math.min(this.count, first + groupEntries);
     for (let entry = first + 1; entry < end; entry++) {
       this.#decodeEntry(entry);
-      // This entry matches the leader at the byte where the target differs, so it also sorts before
-      // the target.
+      // Skip this entry: it matches the group's first key at the byte where the target differs, so
+      // it also sorts before the target.
       if (this.#shared > common) continue;
       if (this.#shared < common || this.#compareSuffix(target, common) >= 0) return entry;
     }
@@ -232,8 +232,8 @@ export class RunPage {
   }
 
   /**
-   * Returns the length of the common prefix of `target` and the current entry, a leader. The first
-   * `known` bytes are assumed to match.
+   * Returns the length of the common prefix of `target` and the current entry, which must be the
+   * first of its group. The first `known` bytes are assumed to match.
    */
   #sharedWith(target: Key, known: number): number {
     const { bytes } = this;
@@ -245,8 +245,8 @@ export class RunPage {
   }
 
   /**
-   * Returns whether the current entry, a leader that shares `common` bytes with `target`, sorts
-   * before it.
+   * Returns whether the current entry sorts before `target`. It must be the first of its group and
+   * share `common` bytes with `target`.
    */
   #isBefore(target: Key, common: number): boolean {
     if (common === target.length) return false;

@@ -73,8 +73,8 @@ export async function openRunTree(
   await disk.makeDirectory(directory);
   const files = new RunFiles(disk, directory, options.cacheBytes);
   files.nameDamage = options.nameDamage;
-  // A process that was killed during a commit may have renamed the manifest without syncing the
-  // directory. The rename must be durable before files of the previous manifest are removed.
+  // Sync the directory before files of the previous manifest are removed. A process that was killed
+  // during a commit may have renamed the manifest without making the rename durable.
   await disk.syncDirectory(directory);
   const names = await disk.list(directory);
   let manifest = await loadManifest(files);
@@ -160,7 +160,10 @@ export class RunTree implements BaseTree {
     });
   }
 
-  /** Overwritten rows are counted more than once until they are merged. */
+  /**
+   * Returns the tree's size and row count. Overwritten rows count more than once until they are
+   * merged.
+   */
   stats(): BaseTreeStats {
     let bytesOnDisk = this.#versions.retiredBytes;
     let bytesUsed = 0;

@@ -107,7 +107,10 @@ export class Run {
     return page.value(entry);
   }
 
-  /** Returns the counts that precede `key`, or the run's totals if `key` is undefined. */
+  /**
+   * Returns the numbers of puts, tombstones and bytes before `key`, or the run's totals if `key` is
+   * undefined.
+   */
   rank(key: Key | undefined): KeyRank {
     const { puts, tombstones, firstKey, lastKey } = this.info;
     if (this.entryCount === 0 || (key !== undefined && key <= firstKey)) {
