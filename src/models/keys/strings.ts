@@ -50,8 +50,8 @@ export interface SetResult {
 }
 
 /**
- * Returns a string's header row, in which the value starts at headerBodyOffset(), or undefined for a missing
- * key.
+ * Returns a string's header row, or undefined for a missing key. The value starts at
+ * headerBodyOffset().
  */
 export function findString(view: ReadView, keys: KeyContext, key: Key): Uint8Array | undefined {
   const row = readHeader(view, keys, key);

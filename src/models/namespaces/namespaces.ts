@@ -298,7 +298,8 @@ function child(view: ReadView, parentId: number, name: string): NamespaceRow | u
 }
 
 /**
- * Creates the missing namespaces along a path. Returns the last one's id, or ROOT_PARENT_ID for an empty path.
+ * Creates the missing namespaces along a path. Returns the last one's id, or ROOT_PARENT_ID if the
+ * path is empty.
  */
 function ensure(tx: Transaction, names: readonly string[]): number {
   let parentId = ROOT_PARENT_ID;

@@ -188,8 +188,8 @@ function hasGapsFrom({ length, state }: StreamCounters, id: StreamId): boolean {
 }
 
 /**
- * Returns the number of entries ever added up to `id`, or ENTRIES_READ_UNKNOWN unless `id` is at an end of the
- * stream.
+ * Returns the number of entries ever added up to `id`, or ENTRIES_READ_UNKNOWN if `id` is not at an
+ * end of the stream.
  */
 export function entriesAddedUpTo(stream: StreamCounters, id: StreamId): number {
   const { entriesAdded, firstId, lastId } = stream.state;
