@@ -19,7 +19,7 @@ const documentName = Buffer.from("document");
 const filterName = Buffer.from("filter");
 
 /**
- * The data that a call accesses: a topic, bucket or ordered map, or the slot number of a key. The
+ * The data that a call accesses: a topic, bucket or ordered map, or the hash slot of a key. The
  * target of a bucket call includes the call's arguments as BSON.
  */
 export type CallTarget = readonly [...LocateTarget, args?: Uint8Array | undefined] | number;

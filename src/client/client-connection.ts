@@ -58,7 +58,8 @@ export interface ClientConnection {
   readonly retryMs: number;
   readonly publishRetryMs: number;
   /**
-   * All exchanges that have not ended, including exchanges with servers that are no longer used.
+   * The open exchanges (streams that each carry many calls), including those to servers that the
+   * client no longer uses.
    */
   readonly exchanges: ReadonlySet<Exchange>;
   readonly pending: PendingCalls;
@@ -85,12 +86,14 @@ export function openClientConnection(
       "grpc.max_send_message_length": -1,
       "grpc.keepalive_time_ms": isOne ? keepaliveMs : clusterKeepaliveMs,
       "grpc.keepalive_timeout_ms": keepaliveTimeoutMs,
-      // Ping idle connections, or the first call after a failover might go to the failed node.
+      // With several addresses, ping idle connections too. Otherwise the first call after a
+      // failover might go to the failed node.
       "grpc.keepalive_permit_without_calls": isOne ? 0 : 1,
       "grpc.initial_reconnect_backoff_ms": reconnectMsMin,
       "grpc.max_reconnect_backoff_ms": reconnectMsMax,
       "grpc.enable_channelz": 0,
-      // Do not share connections: a sharded server hands each new connection to its next process.
+      // Give each channel its own TCP connection. A sharded server hands connections to its
+      // processes in turn, so a shared connection could reach only one process.
       "grpc.use_local_subchannel_pool": 1,
       "grpc-node.flow_control_window": receiveWindowBytes,
       ...(servername === undefined ? {} : { "grpc.ssl_target_name_override": servername }),
@@ -147,7 +150,8 @@ function locatorOver(channel: ServerChannel, metadata: Metadata) {
     const request = { arguments: wanted.map(encodeData) };
     const outcome = await callOnce(channelOf(client), { method, request, metadata, signal });
     if ("answer" in outcome) return decodeData(outcome.answer) as ShardLocations | undefined;
-    // Report the failure, because no other call may be using the main connection.
+    // Report the failure to the channel so that it can fail over. This may be the only call on the
+    // main connection.
     channel.recordStatus(client, outcome.failure.code);
     throw errorFromStatus(toServiceError(outcome.failure));
   };

@@ -107,7 +107,10 @@ export interface RemoteTransactions {
  */
 export type RemoteDatabase = RemoteTransactions & Database;
 
-/** After close() times out, the server has this long to take back the events in progress. */
+/**
+ * After close() times out, the server gets this much more time to requeue the events that handlers
+ * are still working on.
+ */
 const CLOSE_GRACE_MS = 1_000;
 
 const warn = (message: string): void => process.emitWarning(message, "CronosDB");
@@ -155,7 +158,7 @@ class Consumers {
     };
   }
 
-  /** Notifies the subscriptions that a transaction has settled these deliveries. */
+  /** Notifies the subscriptions that a transaction has acked or nacked these deliveries. */
   markSettled(deliveryIds: readonly string[]): void {
     for (const subscription of this.#subscriptions) subscription.markSettled(deliveryIds);
   }

@@ -15,7 +15,7 @@ const abandonedConnectMessage = "Channel closed before call started";
 export function addServerAddress(failure: StatusObject, address: string): void {
   if (!isConnectionFailure(failure)) return;
   const text = stripEmptyResolutionNote(failure.details);
-  // The library reports some lost connections with another code, which only their text reveals.
+  // Use UNAVAILABLE for every connection failure. The gRPC library reports some with other codes.
   failure.code = status.UNAVAILABLE;
   if (text === abandonedConnectMessage)
     failure.details = `Server ${address} did not accept a connection in time`;

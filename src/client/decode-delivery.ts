@@ -27,7 +27,8 @@ export interface SingleDelivery {
   readonly ackTimeoutMs: number;
   readonly isLastAttempt?: true;
   /**
-   * The position after this event, from which a private subscription can resume. Empty for groups.
+   * The position after this event, from which a subscription without a group can resume. Empty if
+   * the subscription has a group.
    */
   readonly resumeId: string;
 }
@@ -39,7 +40,10 @@ export interface RevokedDelivery {
   readonly revoked: string;
 }
 
-/** The start position of a private subscription, from which it resumes if it receives no event. */
+/**
+ * The start position of a subscription without a group. If it is disconnected before its first
+ * event, it resumes from here.
+ */
 export interface SubscriptionStart {
   readonly event: undefined;
   readonly deliveryId: "";

@@ -1,6 +1,6 @@
 /**
- * A gRPC channel whose calls share one stream (exchange.ts). With a server of an older release each
- * call has its own stream.
+ * A gRPC channel that multiplexes its calls over one stream, called an exchange (exchange.ts). If
+ * the server's version is too old for that, each call gets its own stream.
  */
 import { Channel, connectivityState, Metadata, status } from "@grpc/grpc-js";
 import type { ChannelCredentials, ChannelOptions, Client } from "@grpc/grpc-js";
@@ -22,13 +22,12 @@ export interface EnvelopeChannelOptions {
 }
 
 export class EnvelopeChannel extends Channel {
-  /** On a sharded server, the token of the process that served the last exchange. */
+  /** The token that identifies which process of a sharded server this channel last connected to. */
   token: string | undefined;
   readonly #options: EnvelopeChannelOptions;
   #exchange: Exchange | undefined;
   /**
-   * Whether the server lacks envelopes. Reset on reconnecting, as the server may have been
-   * upgraded.
+   * Whether the server cannot multiplex calls. Reset on reconnecting, as it may have been upgraded.
    */
   #isUnsupported = false;
 
@@ -76,7 +75,7 @@ export class EnvelopeChannel extends Channel {
   override createCall(path: string): ChannelCall {
     if (!this.isReady) {
       this.#isUnsupported = false;
-      // The server has asked to make no more calls over the connection of this exchange.
+      // Stop adding calls to the current exchange: the server wants no new calls on its connection.
       if (this.#exchange?.isAccepted === true) this.#exchange.retire();
     }
     if (this.#isUnsupported || bulkRpcPattern.test(path)) return this.#plainCall(path);

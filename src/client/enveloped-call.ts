@@ -29,7 +29,7 @@ export function requestSizeProblem({ length }: Buffer): string | undefined {
   return `Request of ${length} bytes is larger than maximum size ${MESSAGE_BYTES_MAX}: split it`;
 }
 
-/** The exchange that a call belongs to. */
+/** The exchange (a stream shared by many calls) that carries a call. */
 export interface ParentExchange {
   readonly outbox: Pick<Outbox, "add">;
   /**
@@ -49,7 +49,10 @@ export class EnvelopedCall implements ChannelCall {
   readonly #carrier: ParentExchange;
   readonly #flow: CallFlowControl;
   #started: { readonly metadata: Metadata; readonly listener: CallListener } | undefined;
-  /** The first message, kept for a restart until another message is sent or any reply arrives. */
+  /**
+   * The first request message, kept so that restart() can resend it. It is dropped when a second
+   * message is sent or any reply arrives.
+   */
   #firstMessage: Buffer | undefined;
   #canRestart = true;
   /** The write callback of the first message, deferred until the server accepts the exchange. */
@@ -125,7 +128,9 @@ export class EnvelopedCall implements ChannelCall {
     return this.#carrier.outer.getAuthContext();
   }
 
-  /** Handles an envelope from the server. Unknown kinds, from a later release, are ignored. */
+  /**
+   * Handles an envelope from the server. Unknown kinds, from a newer server version, are ignored.
+   */
   receive({ kind, bytes, number, metadata }: Envelope): void {
     if (kind === envelopeKinds.refused) return this.restart();
     this.#canRestart = false;
@@ -147,7 +152,8 @@ export class EnvelopedCall implements ChannelCall {
   }
 
   /**
-   * Restarts a call that the server has not started as an ordinary call, or fails it if it cannot.
+   * Retries this call on its own gRPC stream, given that the server has not started it. Fails the
+   * call if a retry is impossible.
    */
   restart(): void {
     const started = this.#started;
@@ -168,7 +174,7 @@ export class EnvelopedCall implements ChannelCall {
     try {
       return this.#carrier.plainCall(this.#path);
     } catch {
-      // The channel was closed meanwhile.
+      // No call can be created, because the channel has been closed.
       return undefined;
     }
   }

@@ -1,8 +1,7 @@
 /**
  * Implements the event operations that consist of one request and one response. An operation uses
- * its dedicated rpc if there is one, because servers of every release support it. The other
- * operations use DataService.Call. retries.ts decides which calls are retried after a lost
- * connection.
+ * its dedicated rpc if there is one, because every server version supports it. The other operations
+ * use DataService.Call. retries.ts decides which calls are retried after a lost connection.
  */
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { stringifyNumberValues } from "../base/number-text.ts";
@@ -90,7 +89,8 @@ type Rows = {
 };
 
 /**
- * Returns a function that defines a service's table rows from an rpc name and its two converters.
+ * Returns a helper that describes one rpc of `service`: its name, and the converters for its
+ * request and response.
  */
 function rowsOf(service: ServiceName) {
   return <Args extends readonly unknown[], Answer, Result>(
@@ -267,7 +267,7 @@ export function eventCalls(calls: RemoteCalls, rpcs: Rows = rows): EventCalls {
     const run = remoteCall(`events.${name}`, operation);
     return [name, (...args: unknown[]) => run(place, args)] as const;
   });
-  // The compiler checks that the table of operations has a row for each function.
+  // The cast is safe: the compiler checks that the table of operations lists every function.
   return Object.fromEntries(functions) as unknown as EventCalls;
 }
 

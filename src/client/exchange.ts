@@ -94,7 +94,10 @@ export class Exchange implements ParentExchange {
     else if (this.#idle === undefined) this.#retireIfIdle();
   }
 
-  /** Starts the idle timer. New calls do not reset it, which would cost more than the calls do. */
+  /**
+   * Starts the idle timer. New calls do not restart the timer, because restarting it would cost
+   * more than a call does.
+   */
   #retireIfIdle(): void {
     const lastId = this.#lastId;
     this.#idle = this.#options.clock.after(EXCHANGE_IDLE_MS, () => {
@@ -105,8 +108,8 @@ export class Exchange implements ParentExchange {
   }
 
   /**
-   * Ends a retired exchange that has no calls. The stream is cancelled rather than half-closed, so
-   * that a frozen server cannot keep this process alive.
+   * Ends the exchange if it accepts no new calls and has none in progress. The stream is cancelled
+   * rather than half-closed, so that a frozen server cannot keep this process alive.
    */
   #endIfDone(): void {
     if (this.#state === "retired" && this.#calls.size === 0) this.cancel();

@@ -50,8 +50,8 @@ export class OwnerRoutes {
   /** The routable calls that are in progress. */
   readonly sent = new PendingCalls();
   /**
-   * The route switch in progress, if any. New calls wait for it, because on another connection they
-   * could overtake earlier calls.
+   * Pending while the routing table is being replaced. New calls wait for it, because on another
+   * connection they could overtake earlier calls.
    */
   switching: Promise<void> | undefined;
   readonly #parts: OwnerRoutesParts;
@@ -126,7 +126,8 @@ export class OwnerRoutes {
 
   async #refresh(): Promise<void> {
     const wanted = [...this.#wanted.values()];
-    // Clear the full map, so that it refills with the names that are in use now.
+    // When the map of names to locate is full, clear it, so that it refills with the names in use
+    // now.
     if (wanted.length === LOCATE_TARGETS_MAX) this.#wanted.clear();
     const located = await this.#parts.locate(wanted, this.#closing.signal);
     const { processes = [], owners = [], slots: ranges = [] } = located ?? {};
@@ -167,7 +168,8 @@ export class OwnerRoutes {
         if (isSettled === true) this.#table = table;
       },
     );
-    // This await resumes just before the waiting calls do, so no later call can overtake them.
+    // This await was registered first, so `switching` is cleared just before the calls that wait
+    // for it resume. No later call can overtake them.
     await this.switching;
     this.switching = undefined;
   }

@@ -1,6 +1,6 @@
 /**
  * Counts the calls in progress on a connection, so that close() can wait for them. The count
- * includes calls that are held back to be merged.
+ * includes publishes that are waiting to be merged into a batch.
  */
 import { afterPromises } from "../ports/machine-time.ts";
 

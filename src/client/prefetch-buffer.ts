@@ -20,7 +20,7 @@ export class PrefetchBuffer<T> {
     return this.#size;
   }
 
-  /** Whether shift() would leave an item behind that arrived earlier. */
+  /** Whether the next item, because of its priority, is ahead of an item that arrived earlier. */
   get isNextOvertaking(): boolean {
     let next: number | undefined;
     for (const { arrivals } of this.#levels) {

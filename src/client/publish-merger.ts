@@ -114,7 +114,8 @@ export class PublishMerger {
 /** Whether the error of a merged call is also the error of each of its publishes. */
 function appliesToAll(error: unknown): boolean {
   if (!isCronosError(error) || isServerLost(error)) return true;
-  // Permissions apply to the whole topic, and single calls would count against rate limits again.
+  // Do not retry these errors event by event: a denied permission applies to the whole topic, and
+  // after an unknown outcome the events would count against rate limits twice.
   return error.code === "PERMISSION_DENIED" || error.details["outcome"] === "unknown";
 }
 

@@ -35,8 +35,8 @@ export class RedisConnectionPool<Client extends RedisClient> {
   }
 
   /**
-   * Runs a transaction once a slot is free. `run` must not leave the transaction open. If
-   * `addresses` is empty, the client's own server is used.
+   * Runs a transaction, waiting first if REDIS_TRANSACTIONS_MAX are already running. `run` must not
+   * leave the transaction open. If `addresses` is empty, the client's own server is used.
    */
   use<Result>(
     run: (lane: ConnectionProvider<Client>) => Promise<Result>,

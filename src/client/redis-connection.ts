@@ -99,7 +99,7 @@ export class RedisConnection<
     this.#clock = clock;
   }
 
-  /** Connects once. Rejects with the client's error. */
+  /** Opens a connection without retrying. Rejects with the Redis client's error. */
   static async open<Client extends RedisClient>(
     original: Client,
     clock: Clock,
@@ -122,7 +122,8 @@ export class RedisConnection<
   }
 
   get isLost(): boolean {
-    // The client's own status lags behind close().
+    // Check our own flag first, because the Redis client's status changes only some time after
+    // close().
     if (this.#isClosed) return true;
     return isIoredis(this.client) ? this.client.status !== "ready" : !this.client.isReady;
   }
@@ -150,7 +151,8 @@ export class RedisConnection<
 
   async commit(token: string): Promise<void> {
     if ((await this.ask("COMMIT", "TOKEN", token)) === "OK") return;
-    // The COMMIT was queued, because the function left a MULTI open.
+    // The transaction function left a MULTI open, so COMMIT was only queued. Discard it and roll
+    // back.
     await this.ask("DISCARD");
     await this.rollback();
     throw new CronosError("INVALID_ARGUMENT", "Transaction function must end its MULTI with EXEC");
@@ -272,14 +274,14 @@ function duplicate(client: RedisClient, address?: RedisAddress): unknown {
   }
   const { path: _, ...socket } = { path: undefined, ...client.options?.socket };
   return client.duplicate({
-    // The URL would take precedence over the socket's address.
+    // Clear the URL, which would otherwise take precedence over `address`.
     ...(address && { url: undefined }),
     socket: {
       ...(address === undefined ? client.options?.socket : { ...socket, ...address }),
       reconnectStrategy: false,
     },
     disableOfflineQueue: true,
-    // A client-side cache would not match the transaction's snapshot.
+    // Disable the client-side cache, whose values would not match the transaction's snapshot.
     clientSideCache: undefined,
   });
 }

@@ -147,7 +147,7 @@ export class RemoteCalls {
     return { signal: wait.signal, end };
   }
 
-  /** See PendingCalls.hold(). */
+  /** Defers `call` until this tick's microtasks have run or another call begins. */
   hold(call: () => Promise<void>): void {
     this.#connection.pending.hold(call);
   }
@@ -175,7 +175,7 @@ export class RemoteCalls {
       retryMs: isPublish ? publishRetryMs : retryMs,
     });
     const calledAt = clock.monotonic();
-    // An earlier attempt may have executed a write, regardless of how the last attempt failed.
+    // Tracks whether any attempt may have executed a write. The last error alone does not tell.
     let mayHaveRun = false;
     for (;;) {
       signal?.throwIfAborted();
@@ -202,7 +202,8 @@ export class RemoteCalls {
       const isUnanswered = (isLost || isDropped) && wasSent && !wasNotRun(error);
       mayHaveRun ||= isUnanswered && !isReadOnlyCall(name, request);
       if (isDropped && mayHaveRun) throw closedWithoutAnswer(name, address);
-      // A direct connection may have reconnected to an older node that lacks the direct rpc.
+      // UNIMPLEMENTED on a direct connection means that it has reconnected to an older server
+      // version. The call is then retried on the main connection.
       const isUnknown = owner !== undefined && ended.code === status.UNIMPLEMENTED;
       if (isUnknown || (client !== home && isServerLost(error))) {
         routes?.failed(client);
@@ -217,7 +218,8 @@ export class RemoteCalls {
   /** The direct routes, or undefined unless the server has several shards. */
   get #routes(): OwnerRoutes | undefined {
     const { channel, routes } = this.#connection;
-    // Check the table too: after a failover, the token arrives only with the first response.
+    // The server is sharded if it has sent a process token or a routing table. The token alone is
+    // not enough: after a failover it is missing until the first response.
     const isSharded = routes?.hasTable === true || channelOf(channel.current).token !== undefined;
     return isSharded && !channel.isClosed ? routes : undefined;
   }
@@ -365,7 +367,8 @@ export class RemoteCalls {
     const { address } = channel;
     const stream = open(client);
     clients.set(stream, client);
-    // This listener is added first, so the caller's listeners see the amended error.
+    // Register this listener before the caller's, so that they see the error with the server's
+    // address added.
     stream.once("error", (failure: unknown) => {
       if (isServiceError(failure)) addServerAddress(failure, address);
     });

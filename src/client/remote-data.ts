@@ -33,7 +33,10 @@ import { watchMap } from "./watch-map.ts";
  */
 type Calls = Pick<RemoteCalls, "call"> & Partial<Pick<RemoteCalls, "retryMs">>;
 
-/** Stands for the user's home namespace, which is "global" unless a rule changes it. */
+/**
+ * The namespace name that selects the user's home namespace, which is "global" unless an ACL rule
+ * changes it.
+ */
 export const homeNamespace = "";
 
 export interface RemoteScope extends WaitingTarget {
@@ -79,7 +82,7 @@ export function remoteCall(
   { shapes, rest }: Operation,
 ): OperationRunner<RemoteScope> {
   return async (place, args) => {
-    // Callers such as Array.map() pass more arguments than the function takes.
+    // Drop extra arguments, such as the index that Array.map() passes to its callback.
     const sent = (rest === undefined ? args.slice(0, shapes.length) : args).map((each, at) => {
       return shapes[at]?.toWire?.(each) ?? each;
     });

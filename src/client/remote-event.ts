@@ -36,7 +36,8 @@ interface Parts {
   /** Whether the subscription resumes after a lost connection. */
   readonly isReturning: boolean;
   /**
-   * The event's group. A private group ends with its connection, and a new group resumes after it.
+   * The state of the event's consumer group. A subscription that names no group gets a private
+   * group, which ends when the connection is lost.
    */
   readonly group: { readonly hasEnded: boolean };
   /** The earliest time at which the event may have arrived, in monotonic milliseconds. */
@@ -61,7 +62,8 @@ export class RemoteEvent implements TakenEvent {
   readonly #isLastAttempt: boolean;
   #isAnswered = false;
   /**
-   * The position after this event, from which a private subscription can resume. Empty for groups.
+   * The position after this event, from which a subscription without a group can resume. Empty if
+   * the subscription has a group.
    */
   readonly resumeId: string;
   /**
@@ -143,7 +145,8 @@ export class RemoteEvent implements TakenEvent {
 
   async nack(error = "", options: NackOptions = {}): Promise<void> {
     const { delayMs, isFinal } = nackOutcome(error, options);
-    // The server stores no more than this, and a long stack must not make the request too large.
+    // Truncate the stack to the size that the server stores, so that it cannot make the request too
+    // large.
     const stack = options.stack?.slice(0, STACK_BYTES_MAX);
     const delay = delayMs === undefined ? {} : { delayMs };
     const final = isFinal === true ? { isFinal } : {};
@@ -161,7 +164,8 @@ export class RemoteEvent implements TakenEvent {
     try {
       await this.#answer({ ...postponed, postponesKey: true });
     } catch (error) {
-      // The group has no perKey limit, so the call was rejected and the event is still unsettled.
+      // The server rejects this call if the group has no perKey limit. Let the handler still ack or
+      // nack the event.
       if (isCronosError(error, "INVALID_ARGUMENT")) this.#isAnswered = false;
       throw error;
     }
@@ -185,7 +189,10 @@ export class RemoteEvent implements TakenEvent {
     return () => timer.cancel();
   }
 
-  /** Whether the event's private group has ended, so that no acknowledgement is expected. */
+  /**
+   * Whether the event came from a subscription without a named group whose connection has ended.
+   * The server then expects no acknowledgement.
+   */
   get #hasGroupEnded(): boolean {
     return this.#parts.group.hasEnded;
   }
@@ -197,7 +204,7 @@ export class RemoteEvent implements TakenEvent {
     });
   }
 
-  /** Records that a transaction has settled the delivery. */
+  /** Records that a transaction has acked or nacked the delivery. */
   markSettled(): void {
     this.#isAnswered = true;
     this.#parts.onAnswered();
@@ -223,7 +230,7 @@ export class RemoteEvent implements TakenEvent {
         return;
       } catch (error) {
         if (this.#hasGroupEnded) return;
-        // An earlier attempt succeeded, and only its response was lost.
+        // On a retry, "already acknowledged" counts as success: only the earlier response was lost.
         if (retries > 0 && isCronosError(error) && error.details["isSettled"] === true) return;
         const isLate = clock.monotonic() - start > RESEND_FOR_MS;
         const isTransient = isCronosError(error) && isNotLeaderError(error);

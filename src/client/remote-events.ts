@@ -49,7 +49,7 @@ export function remoteEvents(
     result: remoteResult(calls, clock),
     replay: (options) => replayRemote(calls, options),
     createGroup: (group, topic) => createGroup(calls, group, topic),
-    // With an empty name, the server would list all groups.
+    // Return nothing for an empty name, which the server would take as a request for all groups.
     getGroup: async (group) => (group === "" ? [] : others.getGroup(group)),
   };
 }

@@ -57,8 +57,8 @@ async function* runQuery(
 }
 
 /**
- * Starts a StreamSeries call. `opened` resolves with the token of the start position. An older
- * server sends none, so it is then the requested token or "".
+ * Starts a StreamSeries call. `opened` resolves with the resume token of the stream's start. If the
+ * server is too old to send one, it resolves with the token of the request, or "".
  */
 function callStream(calls: RemoteCalls, { token = "", ...query }: SeriesSourceStreamRequest) {
   const stream = calls.read("DataService", "StreamSeries", { query: queryMessage(query), token });

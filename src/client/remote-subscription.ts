@@ -78,22 +78,25 @@ export class RemoteSubscription implements EventSource {
   #retries = 0;
   /** Whether the server has accepted the subscription at least once. */
   #wasOpen = false;
-  /** The position from which a private subscription resumes after reconnecting. */
+  /** The position from which a subscription without a group resumes after reconnecting. */
   #resumeId = "";
-  /** The group state that all events of the current connection share, whether settled or not. */
+  /**
+   * Shared by all events received on the current connection, so that each can tell when its
+   * consumer group has ended.
+   */
   #group = { hasEnded: false };
   /** The monotonic time at which the connection was lost, or undefined while connected. */
   #lostAt: number | undefined;
   readonly #fetched = new PrefetchBuffer<RemoteEvent>();
   /** Whether the current server allows buffered events to be handled in priority order. */
   #isByPriority = false;
-  /** The events that handlers have taken and not yet settled, keyed by delivery id. */
+  /** The events that handlers have taken and not yet acked or nacked, keyed by delivery id. */
   readonly #inProgress = new Map<string, RemoteEvent>();
   /** The delivery ids whose acknowledgement is still in flight. */
   readonly #unsettled = new Set<string>();
   /** The ids of revoked deliveries whose handlers are still running. */
   readonly #revokedInProgress = new Set<string>();
-  /** The number of credits last sent to the server, or 0 if none were sent. */
+  /** The limit on unacknowledged events that was last sent to the server, or 0 if none was sent. */
   #credits = 0;
   #waiting: (() => void)[] = [];
   #isWaking = false;
@@ -163,11 +166,13 @@ export class RemoteSubscription implements EventSource {
         const isOurs = await event.holdsLease();
         this.#checking--;
         if (!isOurs) continue;
-        // The subscription was closed meanwhile, which returned the event to the server.
+        // Skip the event if the subscription was closed meanwhile: closing returned it to the
+        // server.
         if (this.#end !== undefined) continue;
         this.#inProgress.set(event.deliveryId, event);
         this.#resumeId = event.resumeId;
-        // The server assumes that handlers take events in the order in which it sent them.
+        // Report an event that is taken out of order, because the server assumes that handlers take
+        // events in the order sent.
         if (isOvertaking) event.reportInProgress();
         this.#taken();
         return event;
@@ -179,7 +184,10 @@ export class RemoteSubscription implements EventSource {
     }
   }
 
-  /** Marks deliveries that a transaction has settled. Ids of other subscriptions are ignored. */
+  /**
+   * Records that a transaction has acked or nacked these deliveries. Ids of other subscriptions are
+   * ignored.
+   */
   markSettled(deliveryIds: readonly string[]): void {
     for (const deliveryId of deliveryIds) this.#inProgress.get(deliveryId)?.markSettled();
   }
@@ -229,8 +237,8 @@ export class RemoteSubscription implements EventSource {
   }
 
   /**
-   * Raises the credits of a consumer that holds all its events and asks for another. Such a
-   * consumer collects events before it acknowledges them, and would otherwise stall.
+   * Raises the limit on unacknowledged events if the consumer has reached it and asks for another
+   * event. Such a consumer collects events before it acknowledges them, and would otherwise stall.
    */
   #askForMore(): void {
     const held = this.#inProgress.size;
@@ -338,7 +346,8 @@ export class RemoteSubscription implements EventSource {
     for (const event of this.#fetched) {
       if (event.deliveryId !== deliveryId) continue;
       event.revoke(takenAway);
-      // The server may assume that a handler has the event, and keeps its slot until it is settled.
+      // Nack a cancelled event that is still buffered. The server may assume that a handler has it,
+      // and counts it as in progress until it is acked or nacked.
       if (reason === cancelledReason) event.nack().catch(() => {});
     }
   }

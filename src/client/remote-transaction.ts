@@ -40,7 +40,7 @@ interface Waiting {
   readonly reject: (error: CronosError) => void;
 }
 
-/** Called with the deliveries that a transaction has settled. */
+/** Called with the ids of the deliveries that a transaction has acked or nacked. */
 export type OnDeliveriesSettled = (deliveryIds: readonly string[]) => void;
 
 export class RemoteTransactionStream implements TransactionConnection<CoreTransaction> {
@@ -104,7 +104,8 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
 
   /** Sends a request. Resolves with the value in the response, or rejects with its error. */
   async #request(request: Request): Promise<DataValueMessage> {
-    // An oversized request would end the stream, and be retried like a lost connection.
+    // Check the size before sending. An oversized request would end the stream, and be retried like
+    // a lost connection.
     const bytes = this.#method.requestSerialize(request);
     const problem = requestSizeProblem(bytes);
     if (problem !== undefined) throw new CronosError("TOO_LARGE", problem);
@@ -152,7 +153,10 @@ function requestOf(operation: string, args: readonly DataValue[] = [], namespace
   return { operation, namespace, arguments: args.map(encodeData) };
 }
 
-/** Builds a transaction's operations on `ask`. Settled delivery ids are appended to `answered`. */
+/**
+ * Builds a transaction's operations, which send their requests through `ask`. The ids of acked or
+ * nacked deliveries are appended to `answered`.
+ */
 function dataOver(ask: SendRequest, answered: string[], now: number): TransactionData {
   const calls = {
     call: async <Answer>(_service: string, _name: string, request: object = {}) => {

@@ -10,7 +10,7 @@ export interface StreamCall {
 
 interface Resumption<Item> {
   readonly retries: ReturnType<RemoteCalls["retries"]>;
-  /** Opens a call that continues after the last part that was decoded. */
+  /** Opens a call that continues after the last response that was decoded. */
   readonly open: () => StreamCall;
   readonly decode: (part: object) => Item;
   readonly canResume?: () => boolean;

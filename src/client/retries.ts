@@ -32,9 +32,9 @@ export function isServerLost({ code, cause }: CronosError): boolean {
 const refusals: ReadonlySet<ErrorCode> = new Set(["READ_ONLY", "FENCED", "CLOSED", "LOCKED"]);
 
 /**
- * Returns whether the error proves that the call had no effect. That requires a data operation,
- * which is a single transaction. Other calls may have committed some transactions before one was
- * rejected.
+ * Returns whether the error proves that the call had no effect. Only DataService.Call operations
+ * that run as a single transaction qualify. Other calls may have committed some transactions before
+ * one was rejected.
  */
 export function wasRejectedWithoutEffect(
   error: CronosError,

@@ -87,7 +87,8 @@ const faults: readonly (readonly [RegExp, string])[] = [
 ];
 
 /**
- * Matches a closed connection, which hides the TLS alert if a write fails before the alert is read.
+ * Matches the errors of a closed connection. A failed handshake can look like this, if a write
+ * fails before the server's TLS alert is read.
  */
 const ended = /Failed to connect|ECONNRESET|EPIPE|socket disconnected/;
 

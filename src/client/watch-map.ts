@@ -25,7 +25,8 @@ export async function watchMap(
     } catch (error) {
       if (known === undefined || !isCronosError(error) || !isServerLost(error)) throw error;
     }
-    // The read waits for a server, and ends the loop if there is none within retryMs.
+    // Stop watching if the value changed while disconnected. read() waits for a server, and throws
+    // if none responds within retryMs.
     if (!isDeepStrictEqual(await read(), known)) return;
   }
 }

@@ -28,7 +28,10 @@ export class ClientPause {
     this.#clock = clock;
   }
 
-  /** Pauses for `ms` from now. An active pause is never shortened or weakened. */
+  /**
+   * Pauses for `ms` from now. An active pause is never shortened, or reduced from all commands to
+   * writes only.
+   */
   start(ms: number, writesOnly: boolean): void {
     const before = this.#pause;
     before?.timer.cancel();

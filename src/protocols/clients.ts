@@ -49,8 +49,8 @@ export interface Client {
   /** The CLIENT LIST fields that differ from their defaults, such as the command, call or route. */
   readonly facts: Readonly<Record<string, string | number>>;
   /**
-   * Whether the client is waiting for others. `isHeld` means an exclusive transaction blocks
-   * writes.
+   * Whether the client is waiting for other clients. Pass `isHeld` as true while an exclusive
+   * transaction blocks all writes.
    */
   isBlocked(isHeld: boolean): boolean;
   /** Cancels the blocked command. It is set only while a command is blocked. */
@@ -96,7 +96,10 @@ export function abortIfPermissionsLost(
 export class Clients {
   readonly pause: ClientPause;
   readonly slowLog: SlowLog;
-  /** The latency events. Like `stats` and `monitors`, this covers only RESP. */
+  /**
+   * The latency spikes that the LATENCY command reports. Like `stats` and `monitors`, this covers
+   * only RESP.
+   */
   readonly latency: LatencyMonitor;
   readonly stats = new CommandStats();
   readonly monitors: Monitors;

@@ -19,7 +19,7 @@ export function rejectPlaintextConnections(): (socket: Socket) => void {
     const answer = {
       ":status": 200,
       "content-type": "application/grpc",
-      // UNAVAILABLE would make clients retry forever.
+      // Use FAILED_PRECONDITION, because UNAVAILABLE would make clients retry forever.
       "grpc-status": status.FAILED_PRECONDITION,
       "grpc-message": text,
       "cronos-code": "INVALID_ARGUMENT",

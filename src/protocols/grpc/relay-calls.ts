@@ -135,7 +135,8 @@ function relayResponses(request: ClientHttp2Stream, call: Call): void {
       ...(isRefused && notRunTrailers),
     };
     end(call, trailers ?? gone);
-    // The client may still be sending.
+    // Close the stream to the meta shard explicitly, because the client may not have finished
+    // sending.
     request.close();
   };
   request.once("end", finish).once("close", finish);

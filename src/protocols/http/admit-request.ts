@@ -28,8 +28,8 @@ export function admitRequest(
 ): void {
   const { socket, url } = reply.request;
   const amounts = { requests: 1, bytes: url.length + bodyBytes };
-  // The client may have disconnected during the password check. It gets no connection slot, because
-  // no close event would release the slot.
+  // If the client disconnected during the password check, count the request but not the connection:
+  // no close event would follow to lower the connection count again.
   if (socket.destroyed) return limits.admit({ ...place, amounts });
   const connection = connectionOf(socket);
   connection.requests++;

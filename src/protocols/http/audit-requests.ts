@@ -47,7 +47,10 @@ function taskEntry(
   };
 }
 
-/** `verb` is also the field of the response that says whether the run was changed. */
+/**
+ * Returns the audit entry builder for an action on a workflow run. It records an entry only if the
+ * response's field named `verb` is true.
+ */
 function runEntry(verb: string): AuditEntryBuilder {
   return (params, body, answer) => {
     if (Reflect.get(answer, verb) !== true) return false;

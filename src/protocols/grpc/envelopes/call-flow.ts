@@ -7,7 +7,10 @@ import { Fifo } from "../../../base/fifo.ts";
 import { createEnvelope, envelopeKinds } from "./envelope.ts";
 import type { Outbox } from "./outbox.ts";
 
-/** The window size and the overhead counted per message are both part of the wire protocol. */
+/**
+ * The number of unread bytes at which a sender stops. This value and MESSAGE_OVERHEAD_BYTES are
+ * part of the wire protocol.
+ */
 export const FLOW_WINDOW_BYTES = 1024 * 1024;
 export const MESSAGE_OVERHEAD_BYTES = 64;
 
@@ -62,7 +65,10 @@ export class CallFlowControl {
     onRoom();
   }
 
-  /** Queues a message from the peer. Returns false if it exceeds the window or follows the end. */
+  /**
+   * Queues a message from the peer. Returns false if it exceeds the window, or the peer has already
+   * ended its side.
+   */
   receive(message: Buffer): boolean {
     if (this.#end !== undefined || this.#receivedBytes >= FLOW_WINDOW_BYTES) return false;
     this.#receivedBytes += weightOf(message);

@@ -44,8 +44,8 @@ export class EnvelopeServer extends Server {
 }
 
 /**
- * A call that never reaches the library's handler: an exchange needs no stream object, but it needs
- * the addresses of the connection, which only interceptors can see.
+ * Serves the Exchange rpc from an interceptor, bypassing the gRPC library's handler. The exchange
+ * needs the connection's addresses, which only interceptors can see, and needs no stream object.
  */
 class ExchangeCall extends ServerInterceptingCall {
   readonly #serve: () => void;

@@ -16,7 +16,7 @@ export type SentStatus = Parameters<InterceptedCall["sendStatus"]>[0];
 export type AnyMethodDefinition = ServerMethodDefinition<unknown, unknown>;
 type Listener = Parameters<InterceptedCall["start"]>[0];
 
-/** The exchange that a call belongs to. */
+/** The exchange (a stream shared by many calls) that carries a call. */
 export interface ParentExchange {
   readonly outbox: Pick<Outbox, "add">;
   /** The underlying gRPC call of the exchange, which provides the connection's details. */
@@ -58,7 +58,9 @@ export class EnvelopedServerCall implements InterceptedCall {
     this.#flow = new CallFlowControl(id, carrier.outbox, this);
   }
 
-  /** Handles an envelope from the client. Unknown kinds, from a later release, are ignored. */
+  /**
+   * Handles an envelope from the client. Unknown kinds, from a newer client version, are ignored.
+   */
   receive({ kind, bytes, number }: Envelope): void {
     if (kind === envelopeKinds.end) this.#flow.receiveEnd();
     else if (kind === envelopeKinds.read) this.#flow.wasRead(number);
@@ -92,7 +94,8 @@ export class EnvelopedServerCall implements InterceptedCall {
   }
 
   onEnd(): void {
-    // The half-close must not overtake a message that an interceptor is holding back.
+    // Report the half-close only once the listener asks for more, so that it cannot overtake a
+    // message that an interceptor is delaying.
     if (this.#flow.isWanted) this.#listener?.onReceiveHalfClose();
     else this.#isEndDue = true;
   }

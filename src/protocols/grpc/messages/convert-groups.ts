@@ -58,7 +58,7 @@ export function groupLimitsFromMessage(message: GroupLimitsMessage | null): Grou
       tag,
       ...limitsOf(perKey),
       ...(ordered ? { ordered } : {}),
-      // limitGroup() rejects other values.
+      // The cast is safe, because limitGroup() rejects other values.
       ...(onDead === "" ? {} : { onDead: onDead as "block" | "continue" }),
     },
   };

@@ -70,7 +70,8 @@ export function encodeDelivery(delivery: EncodedDelivery | Revocation): Buffer {
 }
 
 /**
- * Encodes a private subscription's resume position, which is appended to a delivery or sent alone.
+ * Encodes the resume position of a subscription without a group. It is appended to a delivery or
+ * sent alone.
  */
 export function encodeResumeId(id: string): Buffer {
   return encodeBytesField(7, id);

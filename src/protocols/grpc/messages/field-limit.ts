@@ -1,7 +1,7 @@
 /**
- * Requests with too many values are rejected before they are decoded: 60 MB of tiny values would
- * block the event loop for seconds. A decoder cannot answer, so it returns a marker, and an
- * interceptor ends the call.
+ * Rejects requests with too many values before they are decoded: 60 MB of tiny values would block
+ * the event loop for seconds. A decoder cannot send a status, so it returns a placeholder request,
+ * for which an interceptor ends the call.
  */
 import { ServerInterceptingCall, ServerListenerBuilder } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServiceDefinition } from "@grpc/grpc-js";
@@ -49,7 +49,7 @@ function hasTooMany(bytes: Buffer): boolean {
   try {
     for (let fields = 0; reader.next(); fields++) if (fields >= FIELDS_MAX) return true;
   } catch {
-    // The decoder reports the error.
+    // Ignore a malformed request here: the protobuf decoder reports it later.
   }
   return false;
 }

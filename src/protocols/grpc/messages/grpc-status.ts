@@ -66,7 +66,8 @@ const codeOfStatus: Partial<Record<status, ErrorCode>> = {
 export function toGrpcStatus(thrown: unknown): StatusObject {
   const error = toCronosError(thrown);
   const metadata = new Metadata();
-  // Clients repeat a call after FENCED, CLOSED and similar codes, but not after UNAVAILABLE.
+  // Send the code UNAVAILABLE for a partly applied call, so that it is not repeated. Clients would
+  // retry after FENCED, CLOSED and similar codes.
   const mustNotRepeat = isPartlyApplied(error) && statusOfCode[error.code] === status.UNAVAILABLE;
   metadata.set(codeTrailer, mustNotRepeat ? "UNAVAILABLE" : error.code);
   if (wasNotRun(error)) metadata.set(notRunTrailer, "1");
@@ -80,7 +81,8 @@ export function errorFromStatus(
   failure: StatusObject | ServiceError,
   details?: CronosError["details"],
 ): CronosError {
-  // A stream also reports failures of its own, such as a write to a call that has just ended.
+  // An error without a status comes from the local stream, such as a write to a call that has just
+  // ended. Treat it as UNAVAILABLE.
   if (isError(failure) && typeof failure.details !== "string") {
     const options = { cause: failure, details: { ...details } };
     return new CronosError("UNAVAILABLE", failure.message, options);
@@ -141,7 +143,8 @@ function codeOf({ code, details }: StatusObject | ServiceError): ErrorCode {
   if (code === status.INTERNAL && details.includes("RST_STREAM")) return "UNAVAILABLE";
   // The server stopped before the call ended. A cancellation by the client has a different message.
   if (code === status.CANCELLED && details === "Call cancelled") return "UNAVAILABLE";
-  // gRPC has one status for overload and for an oversized message, which no retry can deliver.
+  // gRPC uses one status for both overload and an oversized message. Tell them apart by the text,
+  // because retrying an oversized message is pointless.
   if (code === status.RESOURCE_EXHAUSTED && details.includes("larger than max")) return "TOO_LARGE";
   return codeOfStatus[code] ?? "INTERNAL";
 }

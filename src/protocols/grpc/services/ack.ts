@@ -1,6 +1,7 @@
 /**
- * Serves Ack, which settles deliveries by id, from any connection. If a delivery is unknown,
- * already settled or timed out, the response has success = false and the stream continues.
+ * Serves the Ack stream, on which any connection can ack or nack deliveries by id. If a delivery is
+ * unknown, already answered or timed out, the response has success = false and the stream
+ * continues.
  */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { CronosError, toCronosError } from "../../../base/errors.ts";

@@ -58,7 +58,7 @@ export class CallLimits {
 
   /** Returns whether a call to this method needs limit checks. */
   static isNeeded(limits: Limits, method: string): boolean {
-    // Limits may be enabled while a request stream is open.
+    // Always check request streams, because limits may be enabled while one is open.
     if (method === "PublishStream" || method === "Transact") return true;
     return limits.isOn && operationOfRpc(method).isUnlimited !== true;
   }
@@ -69,9 +69,12 @@ export class CallLimits {
     if (selfAdmittingRpcs.test(call.method)) byMetadata.set(metadata, this);
   }
 
-  /** Admits the call's first message, unless the handler does so itself. Throws LIMIT_EXCEEDED. */
+  /**
+   * Checks the call's first message against the limits, unless the handler does so itself. Throws
+   * LIMIT_EXCEEDED.
+   */
   received(request: object): void {
-    // The later messages of a subscription are only control messages.
+    // Count only the first message. A subscription's later messages are control messages.
     if (this.#hasBegun) return;
     this.#hasBegun = true;
     if (!selfAdmittingRpcs.test(this.#call.method)) this.admit(request, {});
@@ -101,7 +104,10 @@ export class CallLimits {
   }
 }
 
-/** Admits a request of the call with this metadata. Throws LIMIT_EXCEEDED. */
+/**
+ * Checks one request against the limits of the call that `metadata` identifies. Throws
+ * LIMIT_EXCEEDED.
+ */
 export function admitRequest(
   metadata: Metadata,
   request: object,
@@ -118,7 +124,7 @@ export function countPublishedEvents(method: string, request: object): number {
   try {
     while (reader.next()) if (reader.field === 1) events++;
   } catch {
-    // The handler reports the error.
+    // Ignore a malformed request here: the rpc's handler reports it later.
   }
   return events;
 }

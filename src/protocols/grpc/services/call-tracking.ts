@@ -62,7 +62,8 @@ interface TransactionHolder {
 }
 
 /**
- * The Transact calls, keyed by their metadata object, which is all that handlers can find them by.
+ * The Transact calls, keyed by their metadata object, because a handler has no other reference to
+ * its TrackedCall.
  */
 const byMetadata = new WeakMap<Metadata, TrackedCall>();
 
@@ -239,7 +240,8 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   }
 
   #received(handler: Listener, message: unknown): void {
-    // Raw bytes hold events rather than parameters, and must not be kept in memory.
+    // Remember only decoded requests. Undecoded ones contain events rather than parameters, and
+    // would waste memory.
     const isDecoded = typeof message === "object" && message !== null && !isBytes(message);
     if (isDecoded) {
       this.#request = this.#request ?? message;
@@ -296,7 +298,7 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   #endWith(code: status, details: string): void {
     if (this.#isOver) return;
     this.sendStatus({ code, details });
-    // A client that does not read may never get the status: the handler must not wait for it.
+    // Cancel the handler now, because the status may never reach a client that has stopped reading.
     this.#cancel();
   }
 

@@ -96,7 +96,7 @@ const eventsOf = ({ database, account, namespace }: DataCallContext): EventsApi 
   return auditedEvents(shown, { changes, actor: account, namespace });
 };
 
-/** Operations that do more than call the library's function. */
+/** The operations that need server-side logic besides calling the embedded API's function. */
 const special: Readonly<Record<string, OperationRunner<DataCallContext>>> = {
   "keys.scan": scan,
   ...waitsFor("list"),
@@ -113,7 +113,10 @@ const special: Readonly<Record<string, OperationRunner<DataCallContext>>> = {
   },
 };
 
-/** take() never waits here: it could remove an element for a client that has just given up. */
+/**
+ * Returns the operations behind a client's blocking take() on a list or sorted set. The take itself
+ * never waits on the server, where it could remove an element for a client that has just given up.
+ */
 function waitsFor(type: "list" | "sorted"): Record<string, OperationRunner<DataCallContext>> {
   return {
     [`keys.${type}.take`]: (caller, args) => {

@@ -71,7 +71,7 @@ async function* changeParts(
   authorizeOperation({ account, namespace, bucket }, documentOperations.watch);
   const source: DocumentSource = engine.data.documentsIn(namespace);
   const batches = source.watch(bucket, args.optionalText(1));
-  // There may be no change for hours, but the client can cancel at any time.
+  // End the iterator as soon as the client cancels, because the next change may be hours away.
   const end = (): void => void batches.return?.();
   stop.addEventListener("abort", end, { once: true });
   try {

@@ -19,8 +19,8 @@ export function replayHandler(
       // Open the replay inside the send loop, so that an invalid request becomes the call's status.
       [Symbol.asyncIterator]() {
         const replay = events.replayEncoded(replayOptions(call.request))[Symbol.asyncIterator]();
-        // In a paced replay the next event may be hours away, but the client can cancel at any
-        // time.
+        // End the iterator as soon as the client cancels: in a paced replay the next event may be
+        // hours away.
         stop.addEventListener("abort", () => void replay.return?.());
         return replay;
       },

@@ -21,7 +21,7 @@ export function isWriteRequest(rpc: string, request: unknown): boolean {
     const args = checkedBsonArguments((request as DataRequest).arguments[1]?.bytes ?? "");
     return isWritingCall({ operation: "aggregate", args });
   } catch {
-    // The handler reports the error.
+    // Treat a malformed request as a read. The rpc's handler reports the error later.
     return false;
   }
 }

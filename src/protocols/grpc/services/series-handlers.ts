@@ -140,10 +140,10 @@ async function* streamParts(
   check();
   const resumed = token === "" ? {} : { token };
   const opened = parts.streams.open({ ...request, parameters: params, ...resumed });
-  // A privilege can be revoked while the stream is open.
+  // Check again whenever privileges change, because one can be revoked while the stream is open.
   const onChange = (listener: () => void): (() => void) => parts.access.onChange(listener);
   const items = iterateWhileAllowed(opened, { check, onChange });
-  // There may be no rows for hours, but the client can cancel at any time.
+  // End the iterator as soon as the client cancels, because the next row may be hours away.
   signal.addEventListener("abort", () => void items.return?.());
   const metadata = new Metadata();
   metadata.set(startTokenHeader, opened.startToken);

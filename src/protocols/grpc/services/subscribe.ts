@@ -71,7 +71,8 @@ export function subscribeOptions(request: SubscribeRequest): EncodedSubscribeOpt
 }
 
 /**
- * Only groups may reorder by priority, as a private subscription's resume ids depend on the order.
+ * Returns whether the client may handle events in priority order. That requires a group: without
+ * one, resuming depends on the order of delivery.
  */
 function takesByPriority(request: SubscribeRequest): boolean {
   return request.by_priority && request.consumer_group !== "";
@@ -102,7 +103,7 @@ class CallSubscriber implements EncodedSubscriber {
   #takesByPriority = false;
   /** Whether the client is connect(), which accepts messages of any size. */
   #takesAll = false;
-  /** Whether this is a private subscription whose client wants resume ids. */
+  /** Whether the subscription has no group and its client wants resume ids. */
   #isResumable = false;
   /** A delivery that arrived before the subscription opened, and must wait for its resume id. */
   #early: EncodedDelivery | undefined;
@@ -118,7 +119,8 @@ class CallSubscriber implements EncodedSubscriber {
     this.#call = call;
     this.#live = live;
     this.#forget = live.add((reason) => {
-      // At shutdown, handlers keep their events, and no failed attempt is counted.
+      // At shutdown, call release() rather than close(), so that the client keeps its events in
+      // progress and no failed attempt is counted.
       void this.#subscription?.release().catch(() => undefined);
       this.#end(status.UNAVAILABLE, reason);
     });
@@ -182,7 +184,7 @@ class CallSubscriber implements EncodedSubscriber {
       this.#call.write(encodeResumeId(subscription.resumeId() ?? ""));
       if (this.#early !== undefined && this.deliver(this.#early)) subscription.resume();
     }
-    // The socket may have sent everything before subscribe() resolved.
+    // Resume delivery if the send buffer filled up and drained again before subscribe() resolved.
     if (this.#full && this.#bufferedBytes === 0) this.#resume();
   }
 

@@ -38,6 +38,7 @@ export async function writeSeries(
     }
   }
   conversation.writeSeries({ ...options, database, lines });
-  // Unlike a change of the user's rules, REVOKE does not end open transactions.
+  // Check the permission again at commit, because InfluxQL's REVOKE, unlike an ACL change, does not
+  // abort open transactions.
   transaction?.checkAtCommit(() => access.authorizeWrite(caller, write));
 }

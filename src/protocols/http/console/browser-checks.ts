@@ -167,7 +167,8 @@ async function findLogin(
       if (login !== undefined) return login;
     }
     if (leader === undefined || waits === LOGIN_WAITS_MAX) return undefined;
-    // Catch up first, because a busy follower may lag by more than the total polling time.
+    // Wait for replication before the first poll, because a busy follower may lag by more than the
+    // total polling time.
     if (waits === 0) await leader.catchUp();
     else await sleep(clock, LOGIN_WAIT_MS);
     leader.refresh(waits === 0 ? "logins" : "keys");
