@@ -34,7 +34,8 @@ function addHeaders(
   reply: FastifyReply,
   origins: readonly string[],
 ): void {
-  // A cached response for one origin must not be used for another.
+  // Tell caches that the response depends on Origin, so that they do not reuse it for another
+  // origin.
   reply.header("vary", "Origin");
   const { origin } = headers;
   if (origin === undefined || !isOriginAllowed(origin, origins)) return;

@@ -275,7 +275,8 @@ export function payloadOf(body: PayloadFields, field: string): Uint8Array | stri
 /** Decodes base64. Throws INVALID_ARGUMENT if the text is malformed. */
 export function base64Bytes(base64: string, field: string): Buffer {
   const bytes = Buffer.from(base64, "base64");
-  // Buffer skips invalid base64 instead of rejecting it.
+  // Check the decoded length and the characters, because Buffer.from() silently skips invalid
+  // base64.
   const digits = base64.replace(/=+$/, "").length;
   const isWhole = digits % 4 !== 1 && Math.floor((digits * 3) / 4) === bytes.length;
   if (isWhole && /^[\w+/-]*={0,2}$/.test(base64)) return bytes;

@@ -48,8 +48,8 @@ export async function replayStream(
   const iterator = events[Symbol.asyncIterator]();
   const first = await iterator.next();
   const stream = Readable.from(replayChunks(iterator, first, form), { objectMode: false });
-  // In a slowly paced replay the generator may be waiting for the next event. Ending the engine's
-  // iterator releases it.
+  // End the engine's iterator when the stream closes, or a slowly paced replay would keep waiting
+  // for its next event.
   stream.once("close", () => void iterator.return?.());
   return stream;
 }

@@ -65,9 +65,10 @@ function isServedLocally(url: string, leader: LeaderRoute): boolean {
 
 function isStaleRead(url: string, { method, headers }: IncomingMessage): boolean {
   const [path = "", query = ""] = url.split("?", 2);
-  // A subscription consumes events, so it is not a read.
+  // Send subscriptions to the leader even with `stale`, because they consume events.
   if (!staleParameter.test(query) || headers.accept?.includes("text/event-stream")) return false;
-  // A follower can neither look up the result of a recent event nor wake a long poll.
+  // Send result lookups and long polls to the leader: a follower can neither find a recent event's
+  // result nor wake a long poll.
   if (resultPath.test(path) || new URLSearchParams(query).has("waitMs")) return false;
   return method === "GET" || method === "HEAD" || path === "/query";
 }

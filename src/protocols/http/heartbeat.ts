@@ -12,7 +12,7 @@ export function startHeartbeat(
 ): { cancel(): void } {
   let timer = clock.after(heartbeatMs, beat);
   function beat(): void {
-    // The client of a full stream has data to read: it needs no heartbeat.
+    // Skip the heartbeat if the stream's buffer is full: the client still has data to read.
     if (!stream.writableNeedDrain && !stream.writableEnded) stream.write(text);
     timer = clock.after(heartbeatMs, beat);
   }

@@ -81,7 +81,7 @@ function parseInWorker(text: string): Promise<string | undefined> {
       if (answer.text === undefined) reject(tooHeavy());
       else resolve(answer.text);
     });
-    // The caller's parser reports the position of a syntax error.
+    // On a syntax error, resolve with undefined. The caller's own parser then reports its position.
     worker.once("error", (error) => {
       if (systemErrorCode(error) === "ERR_WORKER_OUT_OF_MEMORY") reject(tooHeavy());
       else resolve(undefined);

@@ -69,7 +69,10 @@ const requestMsMax = 120_000;
 /** How long close() waits for clients that read their responses slowly. */
 const drainMsMax = 5_000;
 
-/** Checking our own schemas against the meta-schema would block the first request for 60 ms. */
+/**
+ * The options of ajv. `validateSchema` is off, because checking our own schemas would block the
+ * first request for 60 ms.
+ */
 const customOptions = {
   coerceTypes: false,
   removeAdditional: false,
@@ -170,7 +173,7 @@ async function listenOn(openPort: OpenPort, options: HttpOptions): Promise<HttpL
     );
   };
   await server.ready();
-  // Node enforces request timeouts only after the "listening" event.
+  // Emit "listening" by hand, because Node enforces request timeouts only after that event.
   server.server.emit("listening");
   const port = await openPort(options, {
     accept: (socket) => {

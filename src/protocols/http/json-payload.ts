@@ -4,7 +4,7 @@
  */
 import { invalidField } from "../../base/invalid-argument.ts";
 
-/** Deeper nesting is surely a mistake, and could overflow the stack. */
+/** The maximum nesting depth of a payload. Deeper values could overflow the stack. */
 const levelsMax = 500;
 
 /**

@@ -16,14 +16,16 @@ import { CronosError } from "../../base/errors.ts";
 
 /** The name of the top-level array that may be split into pieces. */
 export const SPLIT_ARRAY_FIELD = "events";
-/** Deeper values could overflow the stack of code that traverses them. */
+/**
+ * The maximum nesting depth. Deeper values could overflow the stack of code that traverses them.
+ */
 export const JSON_DEPTH_MAX = 512;
 /**
- * The weight above which text is too heavy to parse on the main thread. This weight takes 40 to 100
- * ms.
+ * The maximum weight (estimated parsing cost) of text that is parsed on the main thread. It
+ * corresponds to 40 to 100 ms.
  */
 export const ITEM_WEIGHT_MAX = 400_000;
-/** The maximum weight of a whole body, which bounds its memory use. */
+/** The maximum weight (estimated parsing cost) of a whole body, which bounds its memory use. */
 export const BODY_WEIGHT_MAX = 8_000_000;
 /** A piece ends after the item with which it reaches `PIECE_WEIGHT` or `PIECE_BYTES`. */
 const PIECE_WEIGHT = 40_000;
@@ -137,7 +139,7 @@ export class JsonCostScanner {
       this.#stringEnd = quote;
       return at;
     }
-    // This may be after `end`: then the character at `end` belongs to an escape.
+    // `at` is past `end` if the byte at `end` is part of an escape sequence.
     return at;
   }
 
@@ -178,7 +180,8 @@ export class JsonCostScanner {
       this.#pieceWeight = this.#outerWeight;
       this.isHeavy = this.#isOuterHeavy;
     } else {
-      // The list is parsed together with the text around it.
+      // The events array was not split and is parsed with the text around it, so add up their
+      // weights.
       this.#pieceWeight += this.#outerWeight;
       this.isHeavy ||= this.#isOuterHeavy;
       this.#add(0);

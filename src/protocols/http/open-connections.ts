@@ -12,7 +12,7 @@ export class OpenConnections {
   #isClosing = false;
 
   constructor(server: Server) {
-    // Node's server.close() calls this method.
+    // Replace Node's implementation, which server.close() calls.
     server.closeIdleConnections = () => this.endWhenIdle();
     server.on("connection", (socket: Socket) => {
       this.#awaited.set(socket, 0);

@@ -124,7 +124,8 @@ function forward(exchange: Exchange, isAgain = false): void {
     answer.once("error", () => response.destroy());
   });
   forwarded.on("error", (error) => {
-    // The upstream connection broke after a complete response, which is still being relayed.
+    // Ignore an upstream error after a complete response, which is still being relayed to the
+    // client.
     if (received?.complete === true) return;
     if (response.headersSent || response.destroyed) return void response.destroy();
     // The other server may have closed an idle connection just then, or died after it ran the
@@ -137,7 +138,10 @@ function forward(exchange: Exchange, isAgain = false): void {
   else forwarded.end();
 }
 
-/** GET and HEAD are safe methods, but InfluxDB's protocol accepts any statement with GET. */
+/**
+ * Returns whether a request is safe to repeat. The method alone does not tell, because InfluxDB's
+ * protocol accepts writing statements with GET.
+ */
 function onlyReads(method: string, url: string): boolean {
   if (method !== "GET" && method !== "HEAD") return false;
   const parameters = new URLSearchParams(url.slice(url.indexOf("?") + 1));

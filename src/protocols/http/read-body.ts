@@ -33,7 +33,7 @@ export function installBodyParsers(server: FastifyInstance, clock: Pick<Clock, "
   const pause = () => new Promise<void>((resolve) => clock.soon(resolve));
   const read = async (request: FastifyRequest, body: string | Buffer): Promise<unknown> => {
     const { "content-encoding": encoding = "identity" } = request.headers;
-    // An unknown path is reported before errors in the body.
+    // Skip the body of a request to an unknown path, so that it gets 404 rather than a parse error.
     if (request.is404) return undefined;
     if (request.headers["content-length"] === undefined) undeclaredSizes.set(request, body.length);
     if (encoding === "identity") {
@@ -56,7 +56,8 @@ export function installBodyParsers(server: FastifyInstance, clock: Pick<Clock, "
   });
   server.addContentTypeParser("*", (request, _body, done) => {
     const { headers, is404 } = request;
-    // Some clients send a Content-Type with an empty body.
+    // Accept any Content-Type if the body is empty, because some clients send the header
+    // regardless.
     done(is404 || !hasBody(headers) ? null : unknownType(headers["content-type"]), undefined);
   });
 }
@@ -107,7 +108,7 @@ export function hasLargeBody(headers: IncomingHttpHeaders): boolean {
 export async function readJson(given: Buffer, pause: () => Promise<void>): Promise<unknown> {
   const body = normalizeToUtf8(given);
   const scan = new JsonCostScanner(body);
-  // Pause first, because concatenating a large body has already taken time.
+  // Yield to the event loop first, because concatenating a large body has already taken time.
   if (body.length > scannedBytes) await pause();
   while (!scan.step(scannedBytes)) await pause();
   const { pieces } = scan;

@@ -119,7 +119,7 @@ function dropRest(socket: Socket): void {
     if (rest < 0) socket.destroy();
   };
   socket.on("data", drop);
-  // Otherwise the HTTP parser would report the same error again.
+  // Detach the HTTP parser, which would otherwise report the same error again.
   for (const listener of socket.rawListeners("data")) {
     if (listener !== drop) socket.off("data", listener as typeof drop);
   }

@@ -23,7 +23,7 @@ export class ReusedBufferBody {
    * kernel has accepted the previous one. An error on either side closes the connection.
    */
   async writeTo(response: ServerResponse, timeoutMs = STALL_TIMEOUT_MS): Promise<void> {
-    // A test with inject() has no connection.
+    // Requests from Fastify's inject(), used in tests, have no real socket to set a timeout on.
     if (response.socket instanceof Socket) {
       response.setTimeout(timeoutMs, () => response.destroy());
     }

@@ -259,7 +259,10 @@ export function isNamespacedRoute({ path }: Pick<Route, "path">): boolean {
   return path.startsWith("/api/") && !isSeriesRoute({ path }) && !path.startsWith(limitsPath);
 }
 
-/** A route before routeGroup() names it. It has a tag only to override that of its group. */
+/**
+ * A route definition without its name, which routeGroup() adds. Its OpenAPI tag defaults to the
+ * group's.
+ */
 export interface UnnamedRoute<P = unknown, Q = unknown, B = unknown> extends Omit<
   Route<P, Q, B>,
   "name" | "tag"

@@ -24,7 +24,7 @@ export function sendResponse(
   if (headers !== undefined) reply.headers(headers);
   if (contentType !== undefined) reply.header("content-type", contentType);
   if (body instanceof Readable || body instanceof ReusedBufferBody) {
-    // The second header is for nginx, which would buffer the stream.
+    // x-accel-buffering keeps nginx from buffering the stream.
     reply.header("cache-control", "no-store").header("x-accel-buffering", "no");
   }
   if (body instanceof ReusedBufferBody) {
@@ -40,7 +40,8 @@ export function sendResponse(
     }
     if (finish !== undefined) {
       const { socket } = reply.raw;
-      // A test with inject() has no connection.
+      // Requests from Fastify's inject(), used in tests, have no real socket to enable keepalive
+      // on.
       if (socket instanceof Socket) socket.setKeepAlive(true, keepaliveMs);
       endless.add(finish);
       body.once("close", () => endless.delete(finish));

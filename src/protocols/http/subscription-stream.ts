@@ -46,7 +46,10 @@ export class SubscriptionStream implements EncodedSubscriber {
     this.origin = { protocol: "http", address };
   }
 
-  /** Rejects with the engine's error, so that an invalid request gets an error response. */
+  /**
+   * Subscribes and returns the stream. Rejects with the engine's error, so that an invalid request
+   * gets an error response.
+   */
   static async open(
     events: Pick<EncodedEventsApi, "subscribeEncoded">,
     { address = "", ...options }: EncodedSubscribeOptions & { readonly address?: string },

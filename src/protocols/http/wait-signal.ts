@@ -9,11 +9,13 @@ export function longPollSignal(reply: FastifyReply, onClosing: Set<() => void>):
   const abort = (): void => {
     onClosing.delete(abort);
     socket.off("close", abort);
-    // The message can assume a shutdown, because a disconnected client never sees it.
+    // The error always says that the server is stopping: if the cause is a disconnect, nobody reads
+    // it.
     controller.abort(new CronosError("UNAVAILABLE", "The server is stopping: repeat the request"));
   };
   reply.raw.once("close", abort);
-  // A pipelined response that is queued behind another one gets no "close" event.
+  // Listen on the socket too, because a pipelined response that is still queued gets no "close"
+  // event.
   socket.once("close", abort);
   onClosing.add(abort);
   if (socket.destroyed) abort();

@@ -5,7 +5,10 @@ import type { CommandCall, MongoCommand, OperationCall } from "./command.ts";
 /** Commands that release resources, and are therefore never limited. */
 const freeNames: ReadonlySet<string> = new Set(["killCursors", "endSessions", "killSessions"]);
 
-/** Limits never refuse handshakes, logins, pings, or the end of work that was admitted. */
+/**
+ * Returns whether a command is exempt from limits: handshakes, logins, pings, and commands that end
+ * a transaction, cursor or session.
+ */
 export function isUnlimited({ name, operations, endsTransaction }: MongoCommand): boolean {
   return operations === "login" || endsTransaction === true || freeNames.has(name);
 }
@@ -19,7 +22,8 @@ export function admitCall(
   if (isUnlimited(command)) return;
   const { account, isProxied: isGuest } = call.client;
   const slot = isGuest ? undefined : call.client.slot;
-  // bulkWrite is sent to "admin", and names its databases.
+  // Take the databases from the operations, because bulkWrite is sent to "admin" but writes to
+  // others.
   const named = new Set(operations.map(({ namespace }) => namespace));
   const place = { account, namespaces: named.size === 0 ? [call.args.database] : [...named] };
   const amounts = { requests: 1, bytes: call.args.bytes };

@@ -1,4 +1,4 @@
-/** The options of capped collections. The model enforces them: see models/documents/capped.ts. */
+/** Parses the options of capped collections, which models/documents/capped.ts enforces. */
 import { documentOf } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import type { BucketOptions } from "../../engine/documents/documents-api.ts";

@@ -44,7 +44,7 @@ export interface PermissionSubject {
 }
 
 interface PermissionProbe extends PermissionSubject {
-  /** The example topic, bucket or key name to check the permissions for. */
+  /** A sample topic, bucket or key name, used to test whether the user's rules allow a route. */
   readonly name: string;
   readonly allows: (...requests: readonly AccessRequest[]) => boolean;
 }
@@ -70,8 +70,8 @@ const consuming: Requirement = ({ allows, name, namespace }) => {
 };
 
 /**
- * Requires permission for an operation on the example bucket or delivery, or on the whole
- * namespace.
+ * Returns a requirement that the user may run `operation`, on a sample bucket or delivery or on the
+ * whole namespace.
  */
 function onOperation(operation: Operation, isNamed = false): Requirement {
   const isOnDelivery =

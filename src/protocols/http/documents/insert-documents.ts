@@ -76,7 +76,10 @@ export async function insertArray(
   return { ...(await inserting.end()), ids };
 }
 
-/** The largest column offset of an item that a syntax error takes into account. */
+/**
+ * The maximum number of spaces that parseItem() puts before an item to get the right column in a
+ * syntax error.
+ */
 const COLUMN_MAX = 10_000;
 
 function parseItem(body: Buffer, { start, end }: JsonItemRange, what: string): Buffer {
@@ -95,7 +98,7 @@ function parseItem(body: Buffer, { start, end }: JsonItemRange, what: string): B
 
 export interface StreamedLines {
   readonly body: Readable;
-  /** Counts bytes that were read; returns how many ms to wait before the next ones. */
+  /** Counts bytes against the rate limit, and returns how many ms to wait before reading more. */
   count(bytes: number): number;
 }
 

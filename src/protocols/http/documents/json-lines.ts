@@ -2,7 +2,10 @@
 import type { Readable } from "node:stream";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 
-/** A document has at most 16 MB in BSON; as text it may take twice as much. */
+/**
+ * The maximum size of a line. A document has at most 16 MB in BSON, and may take twice that as
+ * text.
+ */
 export const LINE_BYTES_MAX = 32 * 1024 * 1024;
 const lineFeed = 0x0a;
 
@@ -15,8 +18,8 @@ export async function* readLines(body: Readable): AsyncGenerator<Buffer> {
   let begun: Buffer[] = [];
   let bytes = 0;
   try {
-    // Leaving the loop early must not destroy the stream, or the client would not receive the
-    // error.
+    // chunksOf() keeps the stream open if the loop ends early, so that the client still receives
+    // the error.
     for await (const chunk of chunksOf(body)) {
       let from = 0;
       for (let end = chunk.indexOf(lineFeed); end >= 0; end = chunk.indexOf(lineFeed, from)) {

@@ -13,7 +13,7 @@ import {
 import { Double, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 
-/** Larger numbers are surely a mistake, and no longer exact. */
+/** The maximum of an integer field. Larger numbers cannot be represented exactly. */
 const COUNT_MAX = Number.MAX_SAFE_INTEGER;
 
 /** Example values for error messages. Fields that are not listed use an example filter. */

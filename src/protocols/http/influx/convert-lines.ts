@@ -11,8 +11,8 @@ const TIME_SLICE_MS = 5;
 const PIECE_CHARACTERS = 64 * 1024;
 
 /**
- * A generator of lines without line feeds. It yields undefined about every millisecond to let the
- * caller pause.
+ * A generator of lines without line feeds. About every millisecond it yields undefined, so that the
+ * caller can yield to the event loop.
  */
 export type LineGenerator = Generator<string | undefined, void, undefined>;
 

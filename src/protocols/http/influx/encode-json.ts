@@ -68,7 +68,10 @@ export async function* encodeJsonChunks(
   events: QueryEventStream,
   unit: bigint | undefined,
 ): AsyncGenerator<string, void, undefined> {
-  /** The previous piece; it is written once it is known whether more follows. */
+  /**
+   * The previous chunk of rows. It is written only once it is known whether it needs
+   * "partial":true.
+   */
   let held: { readonly statementId: number; readonly series: ResultSeries } | undefined;
   for await (const event of events) {
     if (event.kind === "series") {
@@ -149,7 +152,7 @@ function rowsText(series: ResultSeries, unit: bigint | undefined): string {
       if (typeof cell === "string") text += cachedText(cell, strings);
       else if (at > 0 || !isTimed) text += cellJson(cell);
       else {
-        // Consecutive rows of many series have the same time.
+        // Reuse the formatted time if the previous row had the same time, which is common.
         if (cell !== lastTime) timed = timeText(cell, unit, zone);
         lastTime = cell;
         text += timed;

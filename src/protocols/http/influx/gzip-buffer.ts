@@ -2,8 +2,9 @@
 import { constants, crc32, gzipSync } from "node:zlib";
 
 /**
- * Shorter bodies fit into a few packets, and setting up zlib costs more than compression saves.
- * They are sent as one uncompressed block, because 1.x always uses gzip if the client accepts it.
+ * The minimum size of a body worth compressing. A shorter body fits into a few packets, so setting
+ * up zlib costs more than it saves. It is still wrapped in gzip, uncompressed, because InfluxDB 1.x
+ * always uses gzip if the client accepts it.
  */
 const COMPRESSED_BYTES_MIN = 4096;
 /** The gzip header, and the start of a final stored block. */

@@ -1,10 +1,10 @@
 /**
- * Splits a JSON array or object into its parts without parsing them, so that a large body is
- * parsed piece by piece. The generators yield undefined where their caller may pause.
+ * Splits a JSON array or object into its parts without parsing them, so that a large body is parsed
+ * piece by piece. The generators yield undefined where their caller may yield to the event loop.
  */
 import { CronosError } from "../../../base/errors.ts";
 
-/** The number of bytes scanned between two pauses. */
+/** The number of bytes to scan before the caller may yield to the event loop. */
 const STEP_BYTES = 64 * 1024;
 /**
  * The maximum number of commas and opening brackets in one JSON.parse() call, which then takes some

@@ -17,7 +17,10 @@ import { legacyTimeUnit } from "./json-points.ts";
 import { encodeLegacyJson } from "./legacy-json.ts";
 
 const PIECE_ROWS = 1000;
-/** The maximum body size of a request to create a database. The body is parsed without pauses. */
+/**
+ * The maximum body size of a request to create a database. It is small because parsing blocks the
+ * event loop.
+ */
 const NAME_BODY_BYTES_MAX = 64 * 1024;
 
 const series: InfluxRoute = {

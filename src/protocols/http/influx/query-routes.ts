@@ -111,7 +111,10 @@ async function runQuery(asked: ParsedQuery, backend: InfluxBackend): Promise<Inf
   }
 }
 
-/** A streaming query: stream=sse or ndjson; it continues from token or Last-Event-ID. */
+/**
+ * Starts a streaming query (stream=sse or ndjson). It resumes from the `token` parameter or the
+ * Last-Event-ID header, if given.
+ */
 function stream(asked: ParsedQuery, backend: InfluxBackend): InfluxResponse {
   const { request, parameters, statements, text } = asked;
   const form = parameters.get("stream") ?? "";
@@ -144,7 +147,7 @@ function stream(asked: ParsedQuery, backend: InfluxBackend): InfluxResponse {
 }
 
 async function drain(events: AsyncIterable<QueryEvent>): Promise<void> {
-  // The client does not wait for the result.
+  // Discard results and errors, because no client is waiting for them.
   try {
     for await (const event of events) void event;
   } catch {

@@ -44,7 +44,8 @@ export function serveInflux(server: FastifyInstance, options: InfluxOptions): vo
     const read = { parseAs: "buffer", bodyLimit: INFLUX_BODY_BYTES_MAX } as const;
     scope.addContentTypeParser("*", read, (_request, body, done) => done(null, body));
     scope.addHook("onRequest", ({ raw }, _reply, done) => {
-      // InfluxDB's clients send empty or made-up types, to which the framework would answer 415.
+      // Remove an invalid Content-Type. InfluxDB clients send empty or made-up types, which Fastify
+      // would reject with 415.
       const type = raw.headers["content-type"];
       if (type !== undefined && !mediaType.test(type)) delete raw.headers["content-type"];
       done();
@@ -80,7 +81,7 @@ function addRoutes(
         done,
       );
     },
-    // The framework would watch the response stream if the handler returned a promise.
+    // Do not return the promise, or Fastify would attach its own listeners to the response stream.
     handler: (request, reply) => {
       handleRequest(reply, routes, options)
         .then((answer) => void send(request, reply, answer))

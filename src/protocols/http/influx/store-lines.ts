@@ -20,7 +20,8 @@ export async function storeLines(
   const measurements = new Set<string>();
   if (caller !== "nobody" && caller.pattern !== undefined) {
     const { pattern } = caller;
-    // One measurement that the API key may not write is enough to reject the request.
+    // Record only the first measurement that the API key may not write: one is enough to reject the
+    // request.
     const note = (name: string): void => {
       if (measurements.size === 0 && !pattern.matches(name)) measurements.add(name);
     };

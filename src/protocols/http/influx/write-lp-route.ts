@@ -13,7 +13,7 @@ import { decompressBody } from "./write-routes.ts";
  * response.
  */
 const SHOWN_MAX = 1000;
-/** The number of bytes scanned for line feeds between two pauses. */
+/** The number of bytes to scan for line feeds before yielding to the event loop. */
 const STEP_BYTES = 256 * 1024;
 
 const precisions: ReadonlyMap<string, string> = new Map([
@@ -36,7 +36,7 @@ export const writeV3Route: InfluxRoute = {
     if (precision === undefined) {
       return invalid(query, "precision", "auto, nanosecond, microsecond, millisecond or second");
     }
-    // A write is always on disk before its response, so no_sync is only checked.
+    // no_sync is validated but has no effect, because every write is on disk before its response.
     for (const name of ["accept_partial", "no_sync"]) {
       const isFlag = ["true", "false", undefined].includes(query.get(name));
       if (!isFlag) return invalid(query, name, "true or false");

@@ -118,7 +118,10 @@ async function writeLines(
   }
 }
 
-/** Telegraf matches on these texts, and on status 500 for an unknown policy. */
+/**
+ * Converts a failed write to a response. Telegraf relies on the exact error messages, and on status
+ * 500 for an unknown retention policy.
+ */
 export function writeErrorResponse(error: unknown, database: string): InfluxResponse {
   if (isCronosError(error, "INVALID_ARGUMENT") && typeof error.details["detail"] === "string") {
     return { ...influxError(400, error.message), detail: error.details["detail"] };

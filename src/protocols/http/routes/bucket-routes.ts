@@ -280,7 +280,7 @@ const dropIndex = route({
   responses: { 200: jsonResponse("It existed", object({ deleted: boolean() })) },
   async handle({ params: { bucket, name } }, backend) {
     const place = documentsOf(backend);
-    // The engine would treat "*" as a request to drop all indexes.
+    // Reject "*", which the engine would treat as a request to drop all indexes.
     if (name === "*") throw invalidField("path.name", name, "the name of one index");
     await place.settled(place.documents.dropIndexes(place.context, bucket, name));
     return ok({ deleted: true });

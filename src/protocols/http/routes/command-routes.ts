@@ -13,7 +13,8 @@ const BODY_BYTES_MAX = 32 * 1024 * 1024;
 const runCommand = route({
   method: "POST",
   path: "/api/v1/command",
-  // The request is exempt because each of its commands counts against the limits, as over RESP.
+  // The HTTP request is exempt from limits, because each of its commands counts against them, as
+  // over RESP.
   isUnlimited: true,
   summary: "Run a command of the Redis protocol, or a list of them as one transaction",
   bodyBytesMax: BODY_BYTES_MAX,
@@ -61,7 +62,7 @@ function wordsOf(command: unknown, field: string): CommandWords {
 
 function bytesOf(word: unknown, field: string): Buffer {
   if (typeof word === "string" && word.isWellFormed()) return Buffer.from(word);
-  // Larger integers were rounded when the JSON was read.
+  // Accept only numbers in the safe integer range: JSON parsing may have rounded larger ones.
   if (typeof word === "number" && Math.abs(word) <= Number.MAX_SAFE_INTEGER) {
     return Buffer.from(String(word));
   }

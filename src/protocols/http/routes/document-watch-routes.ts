@@ -49,7 +49,8 @@ const watchDocuments = route({
     if (format === "json") throw invalidField("query.format", format, "ndjson, or none for SSE");
     const feed = place.documents.watch(place.context, { bucket, after });
     try {
-      // The resume token is valid only after the registration of the watch is durable.
+      // Wait until the watch's registration is durable, because its resume token is not valid
+      // before that.
       await place.context.settled();
     } catch (error) {
       feed.close();

@@ -1,6 +1,6 @@
 /**
- * The routes that subscribe to a topic with Server-Sent Events, and that settle deliveries by their
- * id.
+ * The routes that subscribe to a topic with Server-Sent Events, and that ack or nack deliveries by
+ * their id.
  */
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
 import { invalidField } from "../../../base/invalid-argument.ts";

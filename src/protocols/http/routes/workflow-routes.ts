@@ -175,7 +175,8 @@ const startWorkflowRun = route({
     const { store, namespace } = authorize(backend, "start", workflow);
     checkExactJson(input, "body.input");
     admitEvents(backend, 1);
-    // Only workers have the workflow's function and schema.
+    // Start the run with a stub definition, because only workers have the workflow's function and
+    // schema.
     const definition = { name: workflow, retentionMs, run: async () => {} };
     const started = await store.transact(async (writer, tx) => {
       if ((await tx.bucket(workflowStorageName({ workflow }), namespace).count({ _id: id })) > 0)
@@ -249,7 +250,10 @@ export const workflowRoutes = routeGroup("Workflows", {
   retryWorkflowRun,
 });
 
-/** Checks the whole action first: a retry has several commits, and must not be denied halfway. */
+/**
+ * Checks all permissions of an action up front. Retrying a run takes several commits, and must not
+ * be denied halfway.
+ */
 function authorize({ library, caller }: HttpBackend, action: WorkflowAction, workflow: string) {
   const { account, namespace = globalNamespace.name } = caller ?? {};
   checkWorkflowName(workflow);

@@ -66,7 +66,8 @@ function guarded<Api extends object>(
           authorizeOperation(caller, operation, args);
           return Reflect.apply(Reflect.get(api, name) as () => unknown, api, args);
         };
-        // A write rejects instead of throwing, so that writes started before it are still awaited.
+        // Turn a write's synchronous error into a rejection, so that the caller still awaits the
+        // writes that it started earlier.
         return operation.writes(args) ? (async () => call())() : call();
       },
   });

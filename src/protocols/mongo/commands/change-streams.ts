@@ -56,7 +56,8 @@ export function openChangeStream(
     isEverywhere,
     after: resumeToken(fields),
     from: startTime(fields),
-    // A driver may send a write before it opens a stream that the application requested earlier.
+    // Include writes that are still in progress: a driver may send a write before it opens a stream
+    // that the application requested earlier.
     includesPending: true,
     showsDefinitions: shown.isExpanded,
   });

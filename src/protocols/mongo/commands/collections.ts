@@ -35,7 +35,7 @@ const storageOptions = [
   "storageEngine",
   "indexOptionDefaults",
   "flags",
-  // Change streams read this option.
+  // Unlike the other options here, this one has an effect: change streams read it.
   images,
 ] as const;
 /** Options that request an unsupported kind of collection. */

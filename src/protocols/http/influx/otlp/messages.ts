@@ -1,7 +1,8 @@
 /**
  * Decodes OTLP metrics (opentelemetry/proto/metrics/v1) from protobuf and JSON, ignoring fields
- * that are not stored. Container messages are read field by field, with pauses. Resources, scopes
- * and data points are decoded in one step, into the shape of OTLP's JSON.
+ * that are not stored. Container messages are read field by field, so that the caller can yield to
+ * the event loop. Resources, scopes and data points are decoded in one step, into the shape of
+ * OTLP's JSON.
  */
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../../base/errors.ts";
@@ -102,7 +103,10 @@ export interface EncodedField {
 
 /** A decoder for one OTLP encoding. Both methods throw INVALID_ARGUMENT for malformed input. */
 export interface OtlpEncoding {
-  /** Yields the known fields of a message, and undefined where the caller may pause. */
+  /**
+   * Yields the known fields of a message, and undefined where the caller may yield to the event
+   * loop.
+   */
   partsOf(message: EncodedField): Generator<EncodedField | undefined, void, undefined>;
   decode(part: EncodedField): unknown;
 }

@@ -59,7 +59,8 @@ export class OtlpLineConverter {
   *#linesIn(container: EncodedField, outer: Context): LineGenerator {
     const headerName = headers[container.type];
     let header: EncodedField | undefined;
-    // Fields may come in any order, so the container is read twice.
+    // Find the header field in a first pass, because it may come after the contents that it applies
+    // to.
     for (const part of headerName === undefined ? [] : this.#encoding.partsOf(container)) {
       if (part !== undefined && part.name === headerName) header = part;
       yield;

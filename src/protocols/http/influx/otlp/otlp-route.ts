@@ -75,7 +75,7 @@ async function exportMetrics(
   const store = database === defaultDatabase ? storeLinesCreatingDatabase : storeLines;
   drops.addOutcome(await store(wanted, request, backend));
   const rejected = drops.countOf(["invalid", "refused"]) + metrics.emptyPoints;
-  // Without rejected points, the message is a warning.
+  // If no points were rejected, OTLP clients treat `errorMessage` as a warning.
   const errorMessage = drops.examplesOf(["invalid", "refused", "not_finite", "exemplar"]);
   if (isJson) {
     const partialSuccess = { rejectedDataPoints: String(rejected), errorMessage };

@@ -24,7 +24,8 @@ export function fieldsOfPoint(point: OtlpMessage, type: string): LineFields {
   if (type === "NumberPoint") return [["value", numberOf(point)]];
   const totals: LineFields = [["count", `${countOf(point.get("count"), "count")}u`]];
   for (const name of ["sum", "min", "max"]) {
-    // Only a summary always has a sum, and protobuf leaves it out if it is 0.
+    // Treat a summary's missing sum as 0, which protobuf omits. In other point types the sum is
+    // optional.
     const isThere = point.has(name) || (name === "sum" && type === "SummaryPoint");
     if (isThere) totals.push([name, asDouble(point.get(name), name)]);
   }

@@ -1,4 +1,7 @@
-/** A tag cannot be named `time`, so this label is stored under a name that Prometheus reserves. */
+/**
+ * Maps Prometheus label names to tag names and back. A tag cannot be named `time`, so the label
+ * `time` is stored under a name that Prometheus reserves.
+ */
 
 const timeTag = "__time__";
 

@@ -60,8 +60,8 @@ async function writeSamples(
   const version = versionOf(String(headers["content-type"] ?? ""));
   if (version === undefined) return influxError(415, unknownMessage);
   const message = decompress(body, WRITE_REQUEST_BYTES_MAX);
-  // A version 2 body looks empty when read as version 1, so its samples would be acknowledged and
-  // lost.
+  // Reject a version 2 body that is declared as version 1. It would look empty, so its samples
+  // would be acknowledged and lost.
   const marks: true[] = [];
   if (version === 1) await forEachTimeSliced(detectVersion2(message), (mark) => marks.push(mark));
   if (marks.length > 0) return influxError(415, unnamedVersion2);
@@ -91,7 +91,10 @@ function versionOf(type: string): 1 | 2 | undefined {
   return message === "io.prometheus.write.v2.Request" ? 2 : undefined;
 }
 
-/** Without these headers a client of version 2 assumes that nothing was stored. */
+/**
+ * Returns the headers that report how much was written. Without them, a remote write 2 client
+ * assumes that nothing was stored.
+ */
 function writtenHeaders(samples: number): Record<string, string> {
   return Object.fromEntries(
     Object.entries({ samples, histograms: 0, exemplars: 0 }).map(([what, count]) => {

@@ -19,7 +19,7 @@ import { tagOfLabel } from "./label-tags.ts";
 
 /** The maximum size of the symbol table in a version 2 request. */
 const SYMBOLS_MAX = 1_000_000;
-/** The number of protobuf fields read between two pauses. */
+/** The number of protobuf fields to read before the caller may yield to the event loop. */
 const STEP_FIELDS = 256;
 
 const nameLabel = "__name__";
@@ -76,7 +76,10 @@ export function* detectVersion2(request: Buffer): Generator<true | undefined> {
   }
 }
 
-/** Yields each field that has the tag `wanted`, and undefined where the caller may pause. */
+/**
+ * Yields each field that has the tag `wanted`, and undefined where the caller may yield to the
+ * event loop.
+ */
 function* fieldsOf(message: Uint8Array, wanted: number): Generator<Uint8Array | undefined> {
   const reader = new ProtobufReader(message);
   for (let tag = reader.tag(), seen = 1; tag !== 0; tag = reader.tag(), seen++) {
