@@ -11,7 +11,7 @@ const secretsOf: Readonly<Record<string, (words: readonly string[], at: number) 
   // Hide all rules, as Redis does, because a rule may be a password whose ">" was forgotten.
   acl: (words, at) => at > 2 || (at === 2 && /^[><#!]/.test(words[at] ?? "")),
   config: (words, at) => at > 2 && /pass|auth/i.test(words[at - 1] ?? ""),
-  // An invalid query may be a misspelled CREATE USER.
+  // Hide any query that mentions a password, because it may be a misspelled CREATE USER.
   "series.stream": (words, at) => at === 2 && /password/i.test(words[at] ?? ""),
 };
 

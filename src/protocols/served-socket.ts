@@ -14,7 +14,10 @@ export interface SocketEvents {
   readonly data: (chunk: Buffer) => void;
   readonly end: () => void;
   readonly close: () => void;
-  /** Called on a socket error, which is always followed by `close`. */
+  /**
+   * How long a forwarded client may keep its socket open after the leader has closed the
+   * connection.
+   */
   readonly error?: () => void;
 }
 

@@ -18,7 +18,10 @@ interface Handle {
   useUserBuffer?(buffer: Buffer): void;
 }
 
-/** Returns whether the socket was changed. TLS sockets and relayed connections are not. */
+/**
+ * Switches the socket to the shared read buffer. Returns false if it cannot, as for TLS sockets and
+ * relayed connections.
+ */
 export function useSharedReadBuffer(socket: ClientSocket): boolean {
   if (Object.getPrototypeOf(socket) !== Socket.prototype) return false;
   const handle = Reflect.get(socket, "_handle") as Handle | null | undefined;

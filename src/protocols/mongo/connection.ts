@@ -56,7 +56,10 @@ import { ProtocolError } from "./wire/protocol-error.ts";
 const INPUT_WAITING_BYTES = 1024 * 1024;
 /** The next command waits while the client's unread replies exceed this size. */
 const OUTPUT_WAITING_BYTES = 4 * 1024 * 1024;
-/** How long a client may go on sending after the last answer; see resp/connection.ts. */
+/**
+ * How long a closing connection stays open after its last reply, so that a client that is still
+ * sending can read it.
+ */
 const LINGER_MS = 5_000;
 /**
  * How long a connection keeps rejecting commands before it closes, so that the driver learns that
@@ -396,8 +399,8 @@ export class MongoConnection implements ClientConnection {
     if (this.#isClosing) return this.#endIfDone();
     const isDone = this.client.isRefused && !this.#isBusy && this.#output.empty;
     if (!isDone || this.#linger !== undefined) return;
-    // Rejecting commands needs no database, so leave the server now instead of delaying the
-    // handover.
+    // Keep rejecting commands for a while, but unregister the client now. Rejecting needs no
+    // database, so the handover need not wait for it.
     this.#linger = this.#server.clock.after(REFUSING_MS, () => this.destroy());
     this.#leaveServer();
   }

@@ -226,7 +226,7 @@ function readSnapshot(call: CommandCall, command: MongoCommand): MaybePromise<Co
   const { time: snapshotTime, transaction, begun } = snapshots.use(at, documents);
   const read = (): MaybePromise<CommandOutcome> =>
     transaction.run(() => {
-      // This throws if the snapshot was dropped while the command waited.
+      // Look up the snapshot again, which throws if it was dropped while the command waited.
       snapshots.use(snapshotTime);
       const context = bind(transaction.session, args);
       return perform({ ...call, context, transaction, snapshotTime }, command);
@@ -271,7 +271,8 @@ function runInTransaction(
       }
     });
   const abort = (error: unknown): never => {
-    // If the transaction was aborted during the command, that is the cause.
+    // CLOSED may mean that the transaction was aborted during the command. If so, check() throws
+    // that error instead.
     if (isCronosError(error, "CLOSED")) transaction.check(number);
     transaction.abort(number);
     throw error;
@@ -303,7 +304,8 @@ function runRetryableWrite(
         "write command.",
     );
   }
-  // With a relay, another process may have had the first attempt.
+  // If several processes serve the port, assume that another one may have applied an earlier
+  // attempt.
   const mayBeDone = session.beginWrite(number) || client.server.relayLink !== undefined;
   const { writing } = session;
   if (writing !== undefined) return writing.then(() => runRetryableWrite(call, command, place));

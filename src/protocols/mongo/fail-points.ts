@@ -45,7 +45,8 @@ export interface RetryableWrite {
 
 interface Point {
   /**
-   * The last write, with the number of its statements that were applied and so cannot fail again.
+   * The last retryable write that reached this fail point, with the number of its statements that
+   * were applied. They cannot fail on a retry.
    */
   passed?: RetryableWrite;
   /** The number of failures left to inject. */

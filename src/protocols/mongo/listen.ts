@@ -28,7 +28,7 @@ export async function listenMongo(options: MongoListenOptions): Promise<MongoLis
     connect: (socket) => new MongoConnection(server, socket, { turn, commands, keeper }),
     drain: (each) => (server.cluster === undefined ? each.closeSoon() : each.leaveSoon()),
     refuseOverLimit: (socket) => socket.destroy(),
-    // MongoDB also closes a connection without TLS silently.
+    // Close a plaintext connection without a reply, as MongoDB does.
     refusePlain: (socket) => socket.destroy(),
   });
   const close = async (): Promise<void> => {

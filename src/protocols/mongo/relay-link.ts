@@ -16,7 +16,7 @@ export interface RelayedCommand {
 export interface RelayCalls {
   /** Runs a command, and returns its reply once the result is durable. */
   run(command: RelayedCommand): Buffer;
-  /** Ends a wait for documents. */
+  /** Cancels this client's relayed command if it is waiting for new documents. */
   cancel(client: number): void;
   interrupt(client: number): void;
   close(client: number): void;
@@ -46,8 +46,8 @@ export class RelayLink {
   }
 
   /**
-   * The other processes that support this service. The list is empty while a node runs an earlier
-   * release.
+   * The other processes that accept relayed commands. The list is empty while a node runs an older
+   * software version.
    */
   get others(): readonly number[] {
     return this.links.olderNode === undefined ? this.links.others : [];

@@ -73,8 +73,8 @@ export class Relay {
     });
     link.links.onDown((other) => {
       for (const client of this.#proxiedClients[other]?.keys() ?? []) this.#forget(other, client);
-      // Close again, because proxied sessions may have opened cursors or transactions since the
-      // listener closed.
+      // At shutdown, call server.close() a second time: relayed commands may have opened cursors or
+      // transactions since the listener closed.
       if (link.links.isClosed) server.close();
     });
   }

@@ -17,9 +17,10 @@ const freeNames: ReadonlySet<string> = new Set([
   "readonly",
   "readwrite",
   "asking",
-  // Monitoring uses INFO, and clients send it to check that a new connection is ready.
+  // INFO is exempt from limits: monitoring uses it, and clients send it to check that a new
+  // connection is ready.
   "info",
-  // Rejecting an acknowledgement would only cause a redelivery.
+  // Acknowledgements are exempt from limits, because rejecting one would only cause a redelivery.
   "EVENT.ACK",
   "EVENT.NACK",
   "EVENT.POSTPONE",
@@ -33,7 +34,10 @@ const freeNames: ReadonlySet<string> = new Set([
   "BUCKET.CLOSE",
 ]);
 
-/** The admission batch of each client, which the commands of its running script share. */
+/**
+ * For each client, the token under which the limits count a running script and its commands as one
+ * batch.
+ */
 const batches = new WeakMap<RespClient, object>();
 
 /**
@@ -52,8 +56,9 @@ export function admitCommand(client: RespClient, limits: Limits, command: SentCo
   for (const each of queue !== undefined && name === "exec" ? queue.commands : [command]) {
     const used = selectedNamespace(each, current);
     if (used !== undefined) {
-      // In MULTI, later commands run even if the switch fails, and an earlier command may create
-      // the namespace. So they count against both namespaces.
+      // Count the commands after SELECT or NAMESPACE USE against both the old and the new
+      // namespace. In MULTI they run even if the switch fails, and an earlier command may create
+      // the namespace.
       if (queue !== undefined && exists(session, used)) current = used;
       namespaces = [current, used];
     } else if (!freeGroups.has(each.spec.group) && !freeNames.has(each.spec.name)) {

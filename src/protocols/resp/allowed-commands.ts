@@ -44,6 +44,7 @@ function subcommandPrefixes({ subcommands, arity }: CommandSpec): readonly (read
  */
 function withPlainKeys({ findKeys, findRange, ...spec }: CommandSpec): CommandSpec {
   if (findKeys === undefined && findRange === undefined) return spec;
-  // A key at a fixed position is a destination, which needs different permissions than the sources.
+  // Use two sample keys if the command also has a fixed key. That key is a destination, which needs
+  // different permissions than the sources.
   return { ...spec, keys: { first: 1, last: spec.keys && findKeys ? 2 : 1, step: 1 } };
 }

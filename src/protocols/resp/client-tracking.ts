@@ -36,7 +36,8 @@ export class ClientTracking implements KeyTracker, Tracking {
     this.id = this.#keys.newId();
     this.#options = options;
     this.options = options;
-    // Writes that are already in flight cause no invalidation, so the client must see them now.
+    // Make in-flight writes visible to the client. They cause no invalidation, so it must not cache
+    // the values from before them.
     client.session.seeNewest();
   }
 
@@ -116,12 +117,14 @@ export class ClientTracking implements KeyTracker, Tracking {
 
   #remember(command: CommandSpec, args: readonly Buffer[], namespaceId?: number): void {
     const isRead = isKeyGroup(command.group) && command.flags.includes("readonly");
-    // The commands of a script on another shard are not seen here, but its declared keys are.
+    // With several shards, also track a script's declared keys, because its commands may run in
+    // another process.
     if (!isRead && (command.group !== "scripting" || this.#client.router === undefined)) return;
     const keys = commandKeys(command, args).map(keyFromBytes);
     if (keys.length === 0) return;
     const { session } = this.#client;
-    // An interactive transaction reads a snapshot, so the values may already be stale.
+    // In an interactive transaction, invalidate the keys immediately: it reads a snapshot, so the
+    // values may already be stale.
     if (session.transaction !== undefined) this.forget(keys);
     else this.#keys.remember(this, namespaceId ?? session.namespace.id, keys);
   }

@@ -175,7 +175,8 @@ export class ConnectedClient implements RespClient {
       return consumerAccessRequests(topic, namespace);
     });
     if (change.isDeleted || !this.#keepsChannels() || hasLostPermission(change, needs)) {
-      // The last replies may still be in flight, but other clients must no longer see this client.
+      // Unregister the client now, so that other clients no longer see it, even if its last replies
+      // are still in flight.
       this.server.clients.remove(this);
       this.subscriptions.clear();
       this.connection.closeAfterReplies();
@@ -200,7 +201,7 @@ export class ConnectedClient implements RespClient {
   }
 
   switchUser(account: Account): void {
-    // Some connection pools authenticate repeatedly, which must not change the namespace.
+    // Logging in as the same user again, as some connection pools do, must not reset the namespace.
     if (account === this.account) return;
     const cameFromHome = this.account.access.state.home !== undefined;
     this.account = account;

@@ -53,7 +53,8 @@ export class CommandSpans {
     const sent = operation === "EVENT.PUBLISH" ? metaOf(args) : {};
     const { span, within } = startRequestSpan(operation ?? "cronosdb", options, sent);
     this.#heldSince = this.#errorType = undefined;
-    // Most spans are not sampled, and the work below would noticeably slow down a SET.
+    // Skip the remaining tracing work if the span is not sampled, as most are not. It would
+    // noticeably slow down a SET.
     if (!span.isRecording()) return dispatch(client, request, this.#reply);
     span.setAttributes({
       "db.system.name": "cronosdb",

@@ -249,7 +249,7 @@ export interface RespEngine extends ItemLimit {
   checkEvent(event: AnyEventInput): void;
   /** Whether an event with this id would be a duplicate now. */
   isKnownEvent(topic: string, id: string, namespaceId: number): boolean;
-  /** Whether the delivery is in progress on this shard, so that eventsIn() can settle it. */
+  /** Whether the delivery is in progress on this shard, so that eventsIn() can ack or nack it. */
   isOpenDelivery(deliveryId: string): boolean;
   /** Access to the other shards, if the database is sharded. */
   readonly shards?: Pick<OtherShards, "topics" | "locator"> | undefined;
@@ -429,7 +429,10 @@ export interface RespClient extends Client {
   authenticated: boolean;
   /** Whether the client has sent READONLY, which allows stale reads on a follower. */
   readsOld: boolean;
-  /** The first shard that may have opened a cursor for this client. Cursor ids start at 1 there. */
+  /**
+   * The shard of this client's first command that could open a cursor. Cursor ids encode their
+   * shard relative to it, so that the client's first cursor has the id 1.
+   */
   cursorHome: number | undefined;
   /** The client's user; before it has authenticated, the default user. */
   readonly account: Account;

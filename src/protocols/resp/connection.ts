@@ -3,7 +3,7 @@
  * order.
  *
  * All commands of a received chunk run back to back. Their replies go out in one write, once
- * everything that they read or wrote is durable. So a chunk waits at limit once, and reads of
+ * everything that they read or wrote is durable. So a chunk waits at most once, and reads of
  * durable state do not wait. If a write is lost, the first reply that depends on it and all later
  * replies become errors.
  *
@@ -157,7 +157,8 @@ export class Connection implements ClientConnection {
   }
 
   get waitingBytes(): { readonly input: number; readonly output: number } {
-    // As in Redis, requests count until the commands that arrived together are done.
+    // As in Redis, requests count as pending input until all commands that arrived with them are
+    // done.
     const input = this.#executing ? this.#parser.bufferedBytes : this.#parser.waitingBytes;
     return { input, output: this.#output.bytes };
   }
@@ -170,7 +171,8 @@ export class Connection implements ClientConnection {
 
   push(bytes: Buffer): void {
     if (this.#isClosed || this.#isUnregistered) return;
-    // A push from another process can arrive before the reply that it must follow.
+    // Queue pushes while a command runs on another shard, because a push from there can arrive
+    // before the reply that it must follow.
     const isRouted = this.client.router !== undefined && this.#waiting;
     if (this.#executing || (isRouted && !this.#blocked && !this.#held)) {
       this.#pushes.push(bytes);
@@ -252,7 +254,8 @@ export class Connection implements ClientConnection {
   /** Runs the received commands until none is left or the connection has to wait. */
   #work(): void {
     if (this.#executing) return;
-    // The socket may have sent the pending replies at once: then no "drain" event will follow.
+    // Loop, because the socket may send the pending replies synchronously, and then no "drain"
+    // event resumes the work.
     do this.#workUntilStalled();
     while (this.#stalled && this.#canContinue());
     // As in Redis, an unauthenticated client may not make the server buffer replies.
@@ -418,7 +421,8 @@ export class Connection implements ClientConnection {
   /** Reports a protocol error to the client and closes the connection. */
   #failProtocol(error: unknown): void {
     if (!(error instanceof ProtocolError)) this.#server.onFault(error, "");
-    // While a command is waiting, the client would mistake an error for that command's reply.
+    // While a command is waiting, disconnect without a reply: the client would mistake the error
+    // for that command's reply.
     if (!(error instanceof ProtocolError) || this.#waiting) {
       this.destroy();
       return;

@@ -73,8 +73,8 @@ export class EventFeeds {
   }
 
   /**
-   * Ends a subscription. Its client can still settle deliveries in progress. Returns false for an
-   * unknown name.
+   * Ends a subscription. Its client can still ack or nack deliveries in progress. Returns false for
+   * an unknown name.
    */
   async close(name: string): Promise<boolean> {
     const subscription = this.#open.get(name);

@@ -94,7 +94,7 @@ export function checkInTransaction(
   const name = (word === undefined ? spec.name : `${spec.name} ${word}`).toUpperCase();
   if (role === "refused") throw new ReplyError(`ERR ${name} is not allowed within a transaction`);
   if (queue === undefined) return;
-  // SAVE is the only Redis command with this role, so it gets Redis' error message.
+  // SAVE is the only Redis command that is rejected here, so it gets Redis' own error message.
   if (name === "SAVE") throw new ReplyError("ERR Command not allowed inside a transaction");
   throw new ReplyError(`ERR ${name} inside MULTI is not allowed`);
 }
@@ -111,7 +111,8 @@ export function recordTransactionFailure(
   { spec, transaction, error }: Failure,
 ): void {
   if (!failsTransaction(error)) return;
-  // After BEGIN, a client may write until a command is refused for its size, and then commit.
+  // A single command that exceeds a size limit leaves the transaction open, so that a client can
+  // write until it reaches the limit and then commit.
   const isSingle = spec.name !== "exec" && spec.group !== "scripting" && !client.isInForwardedExec;
   if (!isSingle || !isSizeLimit(error)) abortOnFatalError(transaction, error);
   if (spec.name === "BEGIN") client.hasFailedBegin = true;

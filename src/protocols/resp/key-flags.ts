@@ -45,7 +45,7 @@ export function keyFlags(command: KeyAccessCommand, count: number): readonly (re
   const places = Array.from({ length: count }, (_, at) => String(at));
   return keyUses(command, places).map(({ reads, writes }, at) => {
     const access = reads ? ["access"] : [];
-    // In Redis, PFCOUNT stores its result in the key.
+    // Report PFCOUNT as RW to match Redis, where it caches its result in the key.
     if (!writes) return [command.name === "pfcount" ? "RW" : "RO", ...access];
     const [value, kind] = writeOf(command, at);
     return [value, ...access, kind];

@@ -86,7 +86,7 @@ export function knownShards(client: RespClient): readonly KnownShard[] {
   const settled = map.settled().ranges;
   return [...new Set([...map.shards, links.own])].map((shard) => {
     const { host, port } = routing.portOf(shard) ?? {};
-    // All nodes of a cluster must report the same ids.
+    // Derive the id from the shard's address if it is known, so that all nodes report the same id.
     const id = nodeId(`${host === undefined ? nodeName : `${host}:${port}`}/${shard}`);
     const about = { isLeader: true, isSelf: shard === links.own, index: 0, lagMs: 0 };
     const node = { id, host: host ?? localEndpoint(client).host, ...about };

@@ -95,7 +95,8 @@ export class LeaderForwarder {
     } catch (error) {
       this.ownsConnection = false;
       this.#replyWithError(error);
-      // The rest of a transaction could reach the leader without its MULTI, BEGIN or WATCH.
+      // Disconnect if a MULTI, BEGIN or WATCH could not be forwarded. Otherwise the rest of the
+      // transaction could reach the leader without it.
       if (client.server.isClosing || spec?.group === "transactions")
         client.connection.closeAfterReplies();
       return;

@@ -55,7 +55,8 @@ export class LeaderRelay {
   runsLocally(spec: CommandSpec | undefined, args: readonly Buffer[], client: RespClient): boolean {
     if (spec === undefined) return true;
     const { hasRows, isPartial } = this.#leader;
-    // Only requests refresh the replica, so a blocked read would never wake up.
+    // Leave blocking reads to the leader. Only new requests refresh a follower's replica, so a read
+    // that blocked here would never wake up.
     const isPlainRead = spec.flags.includes("readonly") && !spec.flags.includes("blocking");
     const isOld = hasRows && client.readsOld && isPlainRead;
     const isRead = isOld && (!isPartial || isInCopies(client, { spec, args }));

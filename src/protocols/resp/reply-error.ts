@@ -43,7 +43,7 @@ export function errorText(thrown: unknown): string {
   const { code, message, details } = error;
   // OOM is the prefix that Redis uses when it reaches its memory limit.
   if (isQuotaRefusal(error)) return `OOM ${message}`;
-  // Cluster clients retry after TRYAGAIN, which must not happen to a partly applied command.
+  // Use ERR for a partly applied command, because cluster clients would repeat it after TRYAGAIN.
   if (isPartlyApplied(error) && words[code] === "TRYAGAIN") return `ERR ${message}`;
   const word = typeof details["word"] === "string" ? details["word"] : words[code];
   const text = typeof details["reply"] === "string" ? details["reply"] : message;

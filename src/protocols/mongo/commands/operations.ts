@@ -31,7 +31,9 @@ export interface CurrentOpOptions {
   readonly withOtherUsers: boolean;
 }
 
-/** A process that does not answer in this time is left out. */
+/**
+ * How long currentOp waits for another shard's process before it omits that process's operations.
+ */
 const ANSWER_MS_MAX = 1_000;
 
 /** Returns the current operations of all processes that serve the MongoDB port. */

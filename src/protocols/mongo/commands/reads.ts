@@ -32,7 +32,7 @@ import {
 
 /** How long getMore on an awaitData cursor waits if the client sets no maxTimeMS. */
 const AWAIT_MS = 1000;
-/** The number of distinct values encoded between two checks of the time slice. */
+/** The number of distinct values to encode before checking whether to yield to the event loop. */
 const STEP_VALUES = 2048;
 
 async function tail({ client, context }: CommandCall, request: FindRequest): Promise<BatchSource> {
@@ -121,7 +121,10 @@ const distinct: CommandDefinition = {
   },
 };
 
-/** Sorts the values and encodes them as a BSON array. Yields where the caller may pause. */
+/**
+ * Sorts the values and encodes them as a BSON array. Yields where the caller may let the event loop
+ * run.
+ */
 function* sortedArray(values: BsonArray): Generator<undefined, Buffer> {
   const sorted = yield* sortedInSteps(values, compareOrSteps);
   const writer = new BsonWriter();

@@ -81,7 +81,8 @@ function namedIndex(call: CommandCall, bucket: string): SearchIndex<IndexInfo> {
   const found = searchIndexesOf(call, bucket).find(isNamed(args));
   if (found !== undefined) return found;
   const text = `Search index '${wanted}' not found in ${args.database}.${bucket}`;
-  // Drivers ignore NamespaceNotFound when they drop a search index.
+  // Report a missing collection as NamespaceNotFound, which drivers ignore when they drop a search
+  // index.
   const hasBucket = call.client.server.documents.findBucket(call.context, bucket) !== undefined;
   throw mqlError(hasBucket ? "IndexNotFound" : "NamespaceNotFound", text, { kind: "NOT_FOUND" });
 }

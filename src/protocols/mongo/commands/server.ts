@@ -17,7 +17,10 @@ import { replicaSetStatus } from "./replica-set.ts";
 import { compatibilityVersion, serverVersion, versionNumbers } from "./server-version.ts";
 
 const MEGABYTE = 2 ** 20;
-/** A process that does not answer in this time is left out. */
+/**
+ * How long serverStatus waits for another shard's process before it omits that process's
+ * statistics.
+ */
 const ANSWER_MS_MAX = 1_000;
 
 function buildInfo(): BsonDocument {

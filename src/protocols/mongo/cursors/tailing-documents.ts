@@ -7,7 +7,7 @@ import type { CursorBatch, BatchSource, CursorWait } from "./batch-source.ts";
 
 export interface TailingOptions {
   readonly found: BatchSource;
-  /** The collection's changes since the state that `found` reads. */
+  /** The collection's changes after the snapshot that the initial query (`found`) reads. */
   readonly feed: ChangeFeed;
   /** Returns the projected document, or undefined if it does not match the filter. */
   readonly choose: (document: Buffer) => Buffer | undefined;

@@ -146,9 +146,10 @@ function limitLabels(error: unknown, place: ErrorContext): readonly string[] | u
     const wouldRepeat = isPartlyApplied(error) && place.isRetryable !== true;
     return isOverload && wouldRepeat ? ["SystemOverloadedError"] : undefined;
   }
-  // An earlier attempt of a commit may have succeeded, so the transaction must not run again.
+  // Never ask the driver to rerun the transaction after a rejected commit, because an earlier
+  // attempt of that commit may have succeeded.
   if (place.isEnd === true || !isCronosError(error, "LIMIT_EXCEEDED")) return undefined;
-  // The limit has ended the transaction.
+  // Exceeding a limit aborts the transaction. Let the driver rerun it, unless the limit is a quota.
   return isQuotaRefusal(error) ? [] : ["SystemOverloadedError", "TransientTransactionError"];
 }
 
@@ -193,7 +194,10 @@ export function limitErrInfoSize(errors: readonly BsonDocument[]): readonly Bson
   });
 }
 
-/** MongoDB gives the reason of a failed validation in `errInfo` only. */
+/**
+ * Returns the error message without the reason for a failed validation, which MongoDB gives only in
+ * `errInfo`.
+ */
 function textOf(code: number, message: string): string {
   if (code !== mongoCodes.DocumentValidationFailure) return message;
   return message.replace(/(failed validation): [^]*/, "$1");

@@ -24,7 +24,8 @@ const fatal: ReadonlySet<number> = new Set([
  */
 export function statementError(index: number, error: unknown): BsonDocument {
   const code = toMongoCode(error);
-  // Drivers send any command again after this code, which would repeat the earlier statements.
+  // Drivers resend the whole command after a rate limit error. If earlier statements have run, mark
+  // the error as partly applied so that they are not repeated.
   const invitesRetry = code === mongoCodes.IngressRequestRateLimitExceeded;
   if (fatal.has(code)) throw invitesRetry && index > 0 ? partlyAppliedError(error) : error;
   return writeError(index, error);

@@ -61,7 +61,8 @@ export class ClientSession {
   beginWrite(number: bigint): boolean {
     this.#checkNumber(number);
     if (number === this.#number) return true;
-    // Another process may have had the session until now.
+    // The first write that this process sees of a session may be a retry of one that another
+    // process applied.
     const isFirst = this.#number === NO_NUMBER;
     this.#next(number);
     return isFirst;

@@ -63,7 +63,10 @@ export function readMessage(message: Buffer): RequestMessage {
   throw new ProtocolError(`Message has the unknown opcode ${opcode}: expected 2013 (OP_MSG)`);
 }
 
-/** Validates the documents in a message's sequences, and yields where the caller may pause. */
+/**
+ * Validates the documents in a message's sequences. Yields where the caller may let the event loop
+ * run.
+ */
 export function* checkSequences({ sequences }: RequestMessage): Iterable<undefined> {
   let bytes = 0;
   for (const documents of sequences.values()) {

@@ -140,8 +140,8 @@ function ruleNames(table: CommandLookup): AclCommandCatalog {
       return spec !== undefined && supportsFirstArgumentRules(spec);
     },
     isWithin: (name, category) => {
-      // @observe never replaces a command rule, because only the command rule grants access to
-      // payloads.
+      // A rule for @observe never makes a rule for a single command redundant, because only the
+      // latter grants access to payloads.
       if (category === "observe") return false;
       const all = categoriesNamed(name, table);
       return all.length > 0 && all.every((each) => each.includes(category));

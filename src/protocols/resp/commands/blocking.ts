@@ -66,7 +66,7 @@ export function mayBlock({ session, connection }: RespClient): boolean {
   return (isAlone || deferred !== undefined) && connection.isEnding !== true;
 }
 
-/** Blocks a command that has just found no data in the tip (the newest state). */
+/** Blocks a command that has just found no data in the newest state of its keys. */
 export function waitForKeys<T>(
   client: RespClient,
   args: readonly Buffer[],
@@ -93,7 +93,8 @@ export function startBlocking<T>(
       checkAccess(client, spec, args);
       session.seeNewest();
       const result = command.attempt(key);
-      // An attempt in a transaction over several shards is not committed yet.
+      // Once the command has its result, it can no longer be cancelled. The exception is a
+      // cross-shard transaction, which has not committed yet.
       if (result !== undefined && !session.isAtomic) client.cancelWait = undefined;
       return result;
     },

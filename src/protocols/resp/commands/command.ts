@@ -147,7 +147,8 @@ function keySpecifications(spec: CommandSpec, keys?: KeyPositions): readonly Key
 }
 
 function searchAt({ first, last, step }: KeyPositions): KeySearch {
-  // The last key is counted from the first, or from the end.
+  // In a key specification, `lastkey` is relative to the first key, or to the end if it is
+  // negative.
   const lastkey = last < 0 ? last : last - first;
   return {
     begin: { type: "index", spec: { index: first } },

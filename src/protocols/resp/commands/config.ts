@@ -40,7 +40,8 @@ const packedEntries = ignoredSetting("hash-max-listpack-entries", "128");
 const packedValue = ignoredSetting("hash-max-listpack-value", "64");
 const listNodeSize = ignoredSetting("list-max-listpack-size", "-2", -(2 ** 31));
 /**
- * As in Redis, this threshold does not stop scripts: programs that lower it expect no rollbacks.
+ * The time after which a script counts as slow. As in Redis, it does not stop the script: programs
+ * that lower it expect no rollbacks.
  */
 const slowScriptTime: Parameter = {
   get: ({ engine }) => String(engine.scripts.slowMs),
@@ -289,7 +290,8 @@ export function applySettings(
 function newPassword(client: RespClient, value: string): string | undefined {
   const { server, session } = client;
   if (value === requirePass.get(server)) return undefined;
-  // Without this check, anyone who may change settings could become the administrator.
+  // Changing the password requires permission for ACL SETUSER. Otherwise anyone who may change
+  // settings could become the administrator.
   const acl = must(server.allCommands.find(Buffer.from("acl")));
   checkAccess(client, acl, [Buffer.from("setuser")]);
   if (value === hiddenPassword) {

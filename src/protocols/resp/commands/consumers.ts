@@ -176,8 +176,8 @@ export interface SettleRequest {
 }
 
 /**
- * Settles deliveries, in the open transaction if any. Replies with the number that were in
- * progress.
+ * Acks, nacks or postpones deliveries, in the open transaction if any. Replies with the number that
+ * were in progress.
  */
 function settle(
   client: RespClient,
@@ -189,8 +189,8 @@ function settle(
   const ids = new Set(wanted.ids);
   const isAtHand = wanted.ids.every((id) => client.server.engine.isOpenDelivery(id));
   if (!isAtHand) return settleAndWait(client, wanted, reply);
-  // A write of the session does not block the connection: the reply waits for the disk, while the
-  // next commands of a pipeline run and join the same record.
+  // Use session.write(), which does not block the connection: only the reply waits for the disk,
+  // while the next commands of a pipeline run and share the same log record.
   session.write((tx) => {
     const events = client.server.engine.eventsIn(tx, globalNamespace.id);
     for (const id of ids) settleDeliveryIn(events, id, wanted.outcome);
@@ -198,7 +198,10 @@ function settle(
   return reply.integer(ids.size);
 }
 
-/** Settles deliveries on the slow path, which handles late, unknown and remote delivery ids. */
+/**
+ * Acks, nacks or postpones deliveries on the slow path, which handles late and unknown ids, and
+ * those of other shards.
+ */
 async function settleAndWait(
   { server }: RespClient,
   { ids, outcome }: SettleRequest,
@@ -211,8 +214,8 @@ async function settleAndWait(
 }
 
 /**
- * Settles deliveries in a transaction. The transaction fails if a delivery is no longer in
- * progress, because another consumer may repeat its work.
+ * Acks, nacks or postpones deliveries in a transaction. The transaction fails if a delivery is no
+ * longer in progress, because another consumer may repeat its work.
  */
 function settleInTransaction(
   { server, session }: RespClient,

@@ -84,7 +84,7 @@ function copy({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 }
 
 function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  // The commands of a client that does its own routing reach only one shard.
+  // Reject SWAPDB from a Redis Cluster client, whose commands reach only one shard.
   if (usesClientSideRouting(client))
     throw new ReplyError("ERR SWAPDB is not allowed in cluster mode");
   for (const [at, which] of ["first", "second"].entries()) {
@@ -95,7 +95,8 @@ function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const keys = session.keys();
   const first = keys.inDatabase(databaseAt(args, 0));
   const second = keys.inDatabase(databaseAt(args, 1));
-  // A slot move copies one database after another, so it would miss swapped keys.
+  // Reject SWAPDB while hash slots move between shards. A move copies one database after another,
+  // so it would miss swapped keys.
   if (server.engine.shards !== undefined && branchOf(session).admission.routing.map.isMoving) {
     throw new TransactionError("TRYAGAIN Cannot swap databases while slots move between shards");
   }

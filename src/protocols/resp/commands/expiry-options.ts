@@ -96,7 +96,8 @@ export function expiryTime(value: bigint, { form, now, command }: ExpiryContext)
   const ms = value * BigInt(form.unitMs);
   const at = form.absolute ? ms : ms + BigInt(now);
   if (!isInt64(ms) || at > INT64_MAX) throw invalidExpireTime(command);
-  // Rows can store times from 1970 to the year 10889. Earlier times have expired anyway.
+  // Clamp the time to the storable range, 1970 to the year 10889. Earlier times have expired
+  // anyway.
   return Math.max(1, Math.min(Number(at), keyU48Max));
 }
 

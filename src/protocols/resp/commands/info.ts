@@ -39,7 +39,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly InfoFie
     ["used_memory_human", humanBytes(server.memoryBytes())],
     ["used_memory_rss", server.memoryBytes()],
     ["used_memory_rss_human", humanBytes(server.memoryBytes())],
-    // Lua values last only as long as their script runs.
+    // Report 0, because Lua values last only as long as their script runs.
     ["used_memory_lua", 0],
     ["used_memory_scripts", server.engine.scripts.cached.bytes],
     ["number_of_cached_scripts", server.engine.scripts.cached.count],

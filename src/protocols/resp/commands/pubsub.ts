@@ -137,7 +137,7 @@ function unsubscribe(kind: SubscriptionKind, word: string): CommandHandler {
       subscriptions.remove(kind, name);
       answer(reply, word, { name, count: subscriptions.count(kind) });
     }
-    // Without a subscription there is still one reply.
+    // Unsubscribing gets one reply even if the client has no subscriptions.
     if (names.length === 0) {
       answer(reply, word, { name: undefined, count: subscriptions.count(kind) });
     }
@@ -171,7 +171,7 @@ function listNames(word: string, kind: SubscriptionKind): CommandHandler {
 
 function countSubscribers(kind: SubscriptionKind): CommandHandler {
   return (client, args, reply) => {
-    // In RESP3 this is an array as well, not a map.
+    // PUBSUB NUMSUB replies with a flat array even in RESP3, not with a map.
     reply.array(2 * args.length);
     for (const arg of args) {
       reply.bulk(arg);

@@ -47,7 +47,7 @@ async function readResult(client: RespClient, args: readonly Buffer[], reply: Re
   const id = words.text();
   const options = words.options(["BLOCK", "UPDATES"]);
   const knownUpdates = options.integer("UPDATES");
-  // A transaction must not stay open while it waits for other clients.
+  // Ignore BLOCK inside a transaction, which must not stay open while it waits for other clients.
   const waitMs = session.transaction === undefined ? blockTimeoutMs(options.integer("BLOCK")) : 0;
   const events = server.engine.eventsOf(session.namespace.name);
   const wait = new AbortController();

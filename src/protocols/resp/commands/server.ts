@@ -80,7 +80,8 @@ function wait(
   const count = (): number => {
     return knownNodes(client).filter(({ isSelf, index }) => !isSelf && index >= written).length;
   };
-  // In a transaction nothing is written yet.
+  // Do not wait inside a transaction: its writes are not committed yet, so no follower can apply
+  // them.
   if (client.server.cluster === undefined || session.isAtomic || count() >= wanted) {
     reply.integer(count());
     return undefined;

@@ -45,7 +45,7 @@ async function take(
   const group = options.text("GROUP");
   if (group === undefined) throw syntaxError();
   const count = options.integer("COUNT") ?? 1;
-  // A transaction must not stay open while it waits for other clients.
+  // Ignore BLOCK inside a transaction, which must not stay open while it waits for other clients.
   const waitMs = session.transaction === undefined ? blockTimeoutMs(options.integer("BLOCK")) : 0;
   const events = server.engine.eventsOf(session.namespace.name);
   await session.settled();

@@ -42,7 +42,7 @@ async function watch(
   try {
     const outcome = await Promise.race([changed, ended]);
     if (outcome === "error") throw unblockedError();
-    // The permissions of the user may have changed meanwhile.
+    // Check access again, because the user's permissions may have changed during the wait.
     if (client.lastCommand !== undefined) checkAccess(client, client.lastCommand, args);
     if (outcome === undefined) reply.ok();
     else reply.null();

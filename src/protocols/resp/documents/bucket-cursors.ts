@@ -99,7 +99,7 @@ export class BucketCursors {
   add(kind: CursorKind, cursor: BucketCursor): number {
     const id = this.#nextId();
     if (cursorsByClient.get(this.#client) !== this) {
-      // The client disconnected while the command was waiting.
+      // Close the cursor, because the client disconnected while the command was waiting.
       cursor.close();
       return id;
     }

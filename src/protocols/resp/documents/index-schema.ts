@@ -194,7 +194,8 @@ function requestOf(
   return {
     name: nameOf(schema) ?? defaultIndexName(words),
     key: new Map(fields.map(({ selector, direction }) => [selector, direction])),
-    // An array may have elements of several types.
+    // Do not restrict the types of a multikey index, because an array may have elements of several
+    // types.
     types: isMultikey ? undefined : types,
     isUnique,
     isSparse: flagOf(schema, "sparse"),

@@ -177,7 +177,7 @@ function modifyOne(
 
 function pipelineIn(args: readonly Buffer[]): BsonArray {
   const given = parseDocumentOrArray(argumentAt(args, 1), "Pipeline");
-  // An empty array in BSON is an empty document.
+  // Treat an empty document as an empty pipeline, because BSON encodes both the same way.
   const pipeline = isDocument(given) && given.size === 0 ? [] : given;
   if (isArray(pipeline)) return pipeline;
   throw new ReplyError("ERR Pipeline must be an array of stages");
@@ -187,7 +187,7 @@ export function isWritingPipeline(args: readonly Buffer[]): boolean {
   try {
     return documentOperations.aggregate.writes([pipelineIn(args)]);
   } catch {
-    // The handler reports the error.
+    // Treat a malformed pipeline as a read. The command's handler reports the error later.
     return false;
   }
 }

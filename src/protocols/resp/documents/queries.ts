@@ -89,7 +89,8 @@ export function bucketQuery(
   };
   const request = {
     ...buildFindRequest(client, { bucket, asked, options }),
-    // Sorting a batch may need fields that the projection would remove.
+    // Fetch whole documents if batches are sorted here, because sorting may need fields that the
+    // projection removes.
     projection: sorted === undefined ? projection.spec : undefined,
   };
   return andThen(
@@ -201,7 +202,8 @@ function updateMatched(
   const collation = collationFor(bucket, options);
   const results = mapInOrder(translateUpdate(found, given, { filter, collation }), (group) => {
     const request = { bucket: bucket.name, filter, collation: options.collation, ...group };
-    // The engine rejects a replacement document if `isMulti` is set.
+    // Set `isMulti` only when needed, because the engine rejects it together with a replacement
+    // document.
     const isMulti = group.ids.length > 1;
     return bucket.documents.update(context, { ...request, isMulti });
   });

@@ -51,7 +51,7 @@ export async function bucketWatch(
   try {
     const changes = await changesOf(feed, { count, timeoutMs, isEnded: () => ended !== undefined });
     if (ended === "error") throw unblockedError();
-    // The permissions of the user may have changed meanwhile.
+    // Check access again, because the user's permissions may have changed during the wait.
     if (client.lastCommand !== undefined) checkAccess(client, client.lastCommand, args);
     writeChanges(client, { token: feed.token, changes }, reply);
   } finally {
@@ -71,7 +71,8 @@ async function changesOf(
   try {
     return await feed.next(wanted.count, wanted.timeoutMs);
   } catch (error) {
-    // Closing the feed ends the wait.
+    // Cancelling the wait closes the feed, which makes next() reject. Report no changes in that
+    // case.
     if (wanted.isEnded()) return [];
     throw error;
   }

@@ -96,8 +96,8 @@ export function keyNames(command: SentCommand): Key[] {
 }
 
 /**
- * Returns the ordered map entries that a command uses. A versionstamped write uses all entries,
- * because its stamp must not overtake that of a prepared transaction.
+ * Returns the ordered map entries that a command uses. A versionstamped write counts as using all
+ * entries, so that its versionstamp cannot overtake that of a prepared cross-shard transaction.
  */
 export function mapEntriesOf({ spec, args }: SentCommand): MapEntryKeys {
   if (spec.keys === undefined || spec.name === "ZGETKEY") return "all";

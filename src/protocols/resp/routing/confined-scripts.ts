@@ -51,7 +51,8 @@ export function usesOnlyDeclaredKeys(source: string, table: CommandLookup): bool
   return [...source.matchAll(commandCall)].every(([, name = "", first = "", next]) => {
     const spec = table.find(Buffer.from(name));
     if (spec === undefined || spec.readsOtherKeys !== undefined) return false;
-    // A published message must follow the client's earlier writes on all shards.
+    // A script that publishes does not qualify, because its message must follow the client's
+    // earlier writes on all shards.
     if (isPublish(spec)) return false;
     const place = routeOfCommand({ spec, args: [] });
     if (place === "here") return spec.subcommands === undefined;

@@ -13,7 +13,10 @@ import { keyNames } from "./command-routes.ts";
 import { hasNamespace, replyWriterFor } from "./run-locally.ts";
 import { keyPlanOf } from "./split-commands.ts";
 
-/** Tries all keys in one transaction, then blocks. Only the transaction delays slot map changes. */
+/**
+ * Tries all keys in one cross-shard transaction, and blocks if none has data. Hash slot moves wait
+ * for that transaction, but not for the blocked command.
+ */
 export async function runCrossShardBlocking(
   parts: RoutingContext,
   command: SentCommand,

@@ -146,7 +146,8 @@ export class CrossShardExec {
     const atCommit: number[] = [];
     const ofEvents = new Map<number, () => Buffer>();
     try {
-      // A shard that restarted while the locks were being acquired has lost the watches.
+      // Check for lost watches after locking, because a shard may have restarted while the locks
+      // were being acquired.
       if (isOwn && ((await this.plan.lock("exec")) || watches.areLost)) {
         coordinator.rollback();
         return reply.nullArray();
@@ -170,7 +171,8 @@ export class CrossShardExec {
       }
       await Promise.all(replies);
     } catch (error) {
-      // A command that is still waiting at the rollback would run outside of the transaction.
+      // Let all started commands finish before rolling back, or they would run outside the
+      // transaction.
       await Promise.allSettled(replies);
       if (!isOwn) coordinator.fail(error);
       coordinator.rollback();
@@ -255,8 +257,8 @@ export class CrossShardExec {
     if (changesEvents(command) && !parts.shards.topics.places.runsEarlierRelease(META_SHARD)) {
       tryOrUndefined(() => new DeferredCommand(parts, command).registerTopics());
     }
-    // Count it as a write, so that the keys stay locked and consistent with what it reads at
-    // commit.
+    // Count the command as a write on the meta shard, so that the transaction's keys stay locked
+    // and consistent with what the command reads at commit.
     parts.coordinator.use(META_SHARD, true);
     if (parts.links.own === META_SHARD) {
       runAtCommit(parts, command);

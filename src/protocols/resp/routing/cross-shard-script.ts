@@ -41,8 +41,8 @@ import { isDeferredToCommit } from "./topic-routes.ts";
 
 const RUNS_MAX = 5_000;
 /**
- * A run may guess this many replies, plus two per command it completes, so the total cost is
- * linear.
+ * The number of replies that one run of a script may guess, to discover further keys to fetch. It
+ * may guess two more per command that it completes, so the total cost is linear.
  */
 const GUESSES_MIN = 16;
 const endOfRun = new Error("The script needs another process");
@@ -64,7 +64,9 @@ export function runCrossShardScript(parts: RoutingContext, call: ScriptCall): Pr
   );
 }
 
-/** Lets another shard run the script, or coordinate it. */
+/**
+ * Sends a script to another shard, which runs it alone or coordinates its cross-shard transaction.
+ */
 export async function sendScript(
   parts: RoutingContext,
   call: ScriptCall,
@@ -72,7 +74,7 @@ export async function sendScript(
 ) {
   await parts.links.whenUp(shard);
   parts.forwarder.context++;
-  // After a restart, that shard may not know the script by its hash.
+  // Send EVAL instead of EVALSHA, because a restarted shard may not know the script's hash.
   const name = call.name.replace("evalsha", "eval");
   const sent = name === call.name ? args : args.with(0, Buffer.from(call.script.source, "latin1"));
   return parts.forwarder.ask(shard, { name: Buffer.from(name), args: sent }, "parts");

@@ -102,7 +102,8 @@ export class DeferredCommand {
    * succeed, or the transaction fails.
    */
   #add(): AddedChange | undefined {
-    // A later script of the same EXEC may queue the same id.
+    // Record the pending change, because a later script of the same EXEC may publish the same event
+    // id.
     this.#expect(must(this.#own[0]), false);
     const added = this.#own.map((change) => {
       return this.#changes.add({ ...change, mayFail: change.kind !== "settle" }, this.#bytes);

@@ -34,7 +34,7 @@ export class Forwarder {
   #bytes = 0;
   /** The shard of all in-flight commands, or undefined if they went to several shards. */
   #onlyShard: number | undefined;
-  /** The run that contains the last forwarded command. */
+  /** The latest sequence of consecutive commands that were forwarded to one shard. */
   #run: Run | undefined;
   #idle: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;
   readonly #order = new CommandOrder();
@@ -106,7 +106,7 @@ export class Forwarder {
   }
 
   #afterEarlier(run: () => void): void {
-    // Later commands must not extend the last run.
+    // Start a new command sequence, so that the message waits only for the commands before it.
     this.#run = undefined;
     this.#order.add({ record: this.#client.session.awaited, run });
     this.#order.advance();

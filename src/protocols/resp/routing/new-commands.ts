@@ -1,6 +1,6 @@
 /**
- * Keeps new commands away from old nodes. After a forwarded command that it does not know, release
- * 0.1.0 stops replying to the client.
+ * Prevents forwarding a command to a node whose software version is too old to know it. Version
+ * 0.1.0 stops replying to the client after such a command.
  */
 import type { Links } from "../../../cluster/links.ts";
 import type { SentCommand } from "../command.ts";

@@ -1,7 +1,8 @@
 /**
  * Supports a MULTI that changes the namespace tree and then uses it. The change takes effect when
  * the meta shard commits, but the other shards run their commands before that. So the outcome is
- * predicted on this process's copy of the tree, and the commit fails if the prediction was wrong.
+ * predicted on this process's replica of the tree, and the commit fails if the prediction was
+ * wrong.
  */
 import { assumedNamespaceIn } from "../../../engine/keys/assumed-namespace.ts";
 import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
@@ -63,7 +64,8 @@ function tryCommand(client: RespClient, { spec, args }: SentCommand): void {
   try {
     void captureReply(client, (reply) => spec.handler(client, args, reply));
   } catch {
-    // The command changed nothing. It reports its error when it really runs.
+    // Ignore the error: a failing command leaves the namespaces unchanged, and reports its error
+    // when EXEC runs it.
   }
 }
 

@@ -66,7 +66,7 @@ export interface ProxiedClientIdentity {
   readonly id: number;
   readonly remoteAddress: string;
   readonly localAddress: string;
-  /** Whether the client's process accepts relayed pub/sub messages. Release 0.2.0 does not. */
+  /** Whether the client's process accepts relayed pub/sub messages. CronosDB 0.2.0 does not. */
   readonly relaysMessages?: boolean;
 }
 
@@ -121,13 +121,16 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   #ends: number[] = [];
   /** The index in #ends of the first reply that depends on an in-flight write, or -1. */
   #dependent = -1;
-  /** The tail of the chain of sends, while any of them is waiting for durability. */
+  /**
+   * The promise of the last queued send, while any send is waiting for its writes to become
+   * durable.
+   */
   #sending: Promise<void> | undefined;
   #pushes: Buffer[] = [];
   readonly #sentCallbacks: ((isSent: boolean) => void)[] = [];
   /**
-   * A second client that coordinates cross-shard scripts. The main client cannot, because its
-   * session is a branch of the other process's transactions.
+   * A second client object, which coordinates cross-shard scripts. `client` cannot, because its
+   * session takes part in transactions that the client's own process coordinates.
    */
   #scriptClient: ConnectedClient | undefined;
   #untimed = 0;
@@ -187,7 +190,8 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
 
   cancel(why: UnblockReason): void {
     if (this.client.cancelWait !== undefined) this.client.cancelWait(why);
-    // A command that has just arrived may not have started to block yet.
+    // Cancel in the next tick, because a command that has just arrived may not have started to
+    // block yet.
     else this.#parts.server.clock.soon(() => this.client.cancelWait?.(why));
   }
 
@@ -272,7 +276,8 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     if (context !== undefined) {
       applyClientContext(this.client, context);
       this.#reply.version = context.version;
-      // Writes that are already in flight cause no invalidation, so the client must see them now.
+      // Make in-flight writes visible to a tracking client. They cause no invalidation, so it must
+      // not cache the values from before them.
       if (context.isTracking) this.client.session.seeNewest();
     }
     const reached = this.#parts.routes.whenVersion(version);
@@ -351,7 +356,8 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
         return command.spec.handler(this.client, command.args, reply);
       };
       const done = runWhenAdmitted(this, command, run);
-      // Earlier replies have been flushed by the time the promise rejects.
+      // An asynchronous error reply starts at offset 0, because earlier replies have been flushed
+      // by then.
       before = 0;
       return done?.catch(fail);
     } catch (error) {

@@ -43,7 +43,8 @@ export function routeExec(
   const attempt = new CrossShardExec(parts, queue.commands);
   watches.addTo(attempt.plan);
   const [shard = parts.links.own, other] = attempt.plan.shards;
-  // An EXEC that is undone because it needs other shards has lost its watches.
+  // With watched keys, skip the single-shard attempt if it may turn out to need other shards:
+  // undoing it would lose the watches.
   const needsWatches = watches.areLost || (attempt.mayNeedOthers && watches.size > 0);
   const isSingleShard = other === undefined && !parts.coordinator.isOpen && !needsWatches;
   let endTracking: (() => void) | undefined;

@@ -88,8 +88,8 @@ export class Router implements CommandRouter {
   async runCrossShardScript(call: ScriptCall, whole?: SingleShardScript): Promise<Buffer> {
     const { parts } = this.#executor.state;
     const { routes } = this.#host.shards;
-    // Do not wait for a slot map change: the script is already routed, so the change may wait for
-    // it.
+    // Enter without waiting for a pending slot map change, which may itself be waiting for this
+    // script.
     routes.enter();
     try {
       await this.#executor.waitUnlessReset(
@@ -184,7 +184,8 @@ export class Router implements CommandRouter {
     const { routes, topics } = this.#host.shards;
     const owner = shardOfTopic(parts, command);
     const isHere = isLocalConsumerCommand(parts, command);
-    // A command must not overtake one that is still in flight to the topic's former shard.
+    // If a topic has moved, wait for the forwarded commands, so that this command cannot overtake
+    // one that is in flight to the topic's former shard.
     const { version } = topics.places;
     const idle = isHere || version !== this.#topicsVersion ? parts.forwarder.idle() : undefined;
     const ready = idle ?? this.#waitForRoute(owner === undefined ? "meta" : "topic") ?? routes.held;
@@ -244,7 +245,9 @@ export class Router implements CommandRouter {
     this.#awaitsScript &&= !forwarder.isIdle;
     const usesOtherKeys = mayUseUndeclaredKeys(this.#client, command);
     this.#awaitsScript ||= usesOtherKeys;
-    // Notification holds cover neither undeclared keys nor the later writes of a blocking command.
+    // Blocking commands and scripts with undeclared keys wait for earlier commands on other shards.
+    // Other writes only delay their notifications, which works neither for unknown keys nor for a
+    // write after blocking.
     if (usesOtherKeys || command.spec.flags.includes("blocking")) {
       if (!forwarder.mayOvertake(shard)) return undefined;
       return forwarder.idleExceptOn(shard) ?? localWritesSettled(this.#client);
@@ -358,7 +361,8 @@ export class Router implements CommandRouter {
       return runCommand(client, command, reply);
     }
     client.cursorHome ??= META_SHARD;
-    // A command on events or documents that follows must wait for the writes of this EXEC.
+    // Treat EXEC as a command on keys, so that a following event or document command waits for its
+    // writes.
     this.#lastRoute = "keys";
     return routeExec(this.#executor, { command, queue }, reply);
   }

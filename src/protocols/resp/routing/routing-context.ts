@@ -60,7 +60,8 @@ export class RoutingContext implements LocalShardSession {
     if (command.spec.readsOtherKeys?.(args) === true) return MULTIPLE_SHARDS;
     const isFirstOnly = keys?.first === 1 && keys.last === 1 && findKeys === undefined;
     if (isFirstOnly) return map.ownerOf(keySlot(args[0] as Buffer));
-    // A script may need locks or shards that only the transaction's coordinator can add.
+    // Inside a transaction, treat a script as cross-shard: it may need locks or shards that only
+    // the transaction's coordinator can add.
     if (command.spec.group === "scripting" && this.coordinator.isOpen) return MULTIPLE_SHARDS;
     let owner: number | undefined;
     for (const key of keyArguments(command)) {

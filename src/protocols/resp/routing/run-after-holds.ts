@@ -1,6 +1,6 @@
 /**
- * Delays the replies of blocking commands until the notification holds on their keys are released.
- * See notification-holds.ts.
+ * Delays the reply of a blocking command while the notifications of its keys are delayed, which
+ * lasts until the writer's earlier commands on other shards are visible. See notification-holds.ts.
  */
 import { must } from "../../../base/assert.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
@@ -9,7 +9,10 @@ import { runCommand } from "../run-command.ts";
 import { keyNames, routeOfCommand } from "./command-routes.ts";
 import { hasNamespace, replyWriterFor } from "./run-locally.ts";
 
-/** Runs a command. If it is a blocking command, its reply waits for the holds on its keys. */
+/**
+ * Runs a command. A blocking command replies only once the notifications of its keys are no longer
+ * delayed.
+ */
 export function runAfterHolds(
   client: RespClient,
   command: CountedCommand,
@@ -28,7 +31,8 @@ export function runAfterHolds(
 }
 
 /**
- * Resolves when the holds on a command's keys are released. Rejects if the command's write is lost.
+ * Resolves when the notifications of a command's keys are no longer delayed. Rejects if the
+ * command's write is lost.
  */
 export function holdsReleased(
   client: RespClient,

@@ -105,7 +105,8 @@ export function runWhenAdmitted(
 function checkTopics(client: RespClient, commands: readonly SentCommand[]): void {
   if (commands.every((each) => !changesEvents(each) || canChangeEventsLocally(client, each)))
     return;
-  // A router of the previous release would pass this internal error on to its client.
+  // On the meta shard, do not throw if the client's process runs the previous software version,
+  // which would pass OtherShardError on to the client.
   const { topics, branches, links } = must(client.router?.shards);
   const [process = META_SHARD] = branches.clientOf(client.session.keysContext) ?? [];
   if (links.own !== META_SHARD || !topics.places.runsEarlierRelease(process))
@@ -162,8 +163,8 @@ export function errorReply(error: unknown): Buffer {
 }
 
 /**
- * Schedules a queued command to run in the operation that commits the branch's transaction. Its
- * reply is appended to the branch's results.
+ * Schedules a queued command to run in the operation that commits this shard's part (`branch`) of a
+ * cross-shard transaction. Its reply is appended to the branch's results.
  */
 export function runAtCommit({ client, branch }: LocalShardSession, command: CountedCommand): void {
   const { session } = client;

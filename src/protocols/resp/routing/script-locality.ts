@@ -90,7 +90,8 @@ function checkTopic(client: RespClient, command: SentCommand, { keys }: Declared
   const { topics, links } = must(client.router?.shards);
   const isMeta = links.own === META_SHARD;
   const hasKeys = keys.length > 0;
-  // A script with keys outside the meta shard always gets the reply QUEUED, wherever the topic is.
+  // A script with keys outside the meta shard always changes events in a cross-shard transaction,
+  // so that its reply (QUEUED) does not depend on where the topic is.
   if ((isMeta || !hasKeys) && canChangeEventsLocally(client, command)) return;
   const shard = shardOfEventChange(
     topics,

@@ -113,7 +113,8 @@ export class RespReplicaReads implements RespStaleReads {
     const { flags, group } = command.spec;
     const { keys, links } = this.#copies;
     const isRead = flags.includes("readonly") && !flags.includes("blocking");
-    // Scripts and the patterns of SORT_RO may use any key.
+    // No single replica can answer scripts or SORT_RO with its patterns, because they may use any
+    // key.
     if (group === "scripting" || command.spec.name === "sort_ro") return undefined;
     if (!isRead || (group !== "zmap" && routeOfCommand(command) !== "keys")) return undefined;
     this.#refresh();

@@ -110,7 +110,8 @@ export function isDeferredToCommit(parts: TopicRoutingContext, command: SentComm
   } = parts;
   if (!changesEvents(command) || topics.places.runsEarlierRelease(META_SHARD)) return false;
   if (!parts.changesTree) return true;
-  // Changes to a topic on the meta shard must stay in order with changes to its namespace.
+  // If the EXEC changes namespaces, do not defer changes to topics on the meta shard: they must
+  // stay in order with the namespace changes.
   const id = coordinator.namespaceIdOf(client.session.namespaceName);
   const name = String(command.args[0]);
   const topic = id === undefined ? undefined : topics.places.find(id, name);
@@ -120,7 +121,7 @@ export function isDeferredToCommit(parts: TopicRoutingContext, command: SentComm
 
 /**
  * Moves the commands' topics to the meta shard during a rolling upgrade, because the previous
- * release sends transactional changes there. Returns a promise if a move is needed.
+ * software version sends transactional changes there. Returns a promise if a move is needed.
  */
 export function moveTopicsToMetaShard(
   { router, session }: RespClient,

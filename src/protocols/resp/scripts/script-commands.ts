@@ -89,7 +89,8 @@ export class ScriptCommands implements ScriptHost {
     checkIsLocal(this.#client, command, this.#declared);
     const done = runCommand(this.#client, command, reply);
     if (done === undefined) return;
-    // Replace the writer, so that the late reply cannot reach another script.
+    // The command is asynchronous, which scripts do not support. Replace the shared writer, so that
+    // its reply cannot reach a later script.
     writer = new ReplyWriter();
     done.catch(() => undefined);
     throw new TransactionError(`ERR ${command.spec.name} must not wait inside a script`);

@@ -50,7 +50,8 @@ function describing(describe: (stream: Stream, args: readonly Buffer[]) => Reply
 function streamInfo(stream: Stream, args: readonly Buffer[]): ReplyFields {
   const { length, state } = stream;
   const groups = ConsumerGroup.all(stream);
-  // There is no radix tree, but clients expect its fields.
+  // Clients expect Redis' radix-tree-* fields. There is no such tree here, so derive them from the
+  // length.
   const blocks = Math.ceil(length / BLOCK_ENTRIES);
   const common = {
     length,

@@ -140,7 +140,8 @@ type Found = readonly { readonly key: Key; readonly entries: readonly StreamEntr
 
 function xread(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const { keyIndexes, count, timeoutMs } = parseOptions(args, { hasGroup: false });
-  // An entry that is written but not durable yet would not wake the client.
+  // Before blocking, also read entries that are written but not yet durable: they would not wake
+  // the client later.
   if (timeoutMs !== undefined) client.session.seeNewest();
   const limit = new ResultLimit();
   const reads = keyIndexes.map((keyIndex) => {
