@@ -1,6 +1,6 @@
 /**
- * Analyzes a SELECT for standing queries: it lists the result groups, and finds the windows that a
- * change of points affects.
+ * Analyzes a SELECT for continuous queries: it lists the result groups, and finds the windows that
+ * a change of points affects.
  */
 import type { SelectStatement } from "./ast.ts";
 import { MemoryScope } from "./memory-account.ts";
@@ -18,7 +18,8 @@ import { enclosingSpan } from "./select/run/timeline.ts";
 export interface AffectedWindows {
   readonly spans: readonly TimeWindow[];
   /**
-   * Returns the affected span of the group with these tags, if any. Only GROUP BY tags are used.
+   * Returns the affected time span of the group with these tags, if any. Only GROUP BY tags are
+   * used.
    */
   readonly of: (tags: Tags) => TimeWindow | undefined;
 }
@@ -34,7 +35,10 @@ export function listGroups(
   });
 }
 
-/** Returns the windows of a seamless SELECT that depend on the given groups' points in a span. */
+/**
+ * Returns the GROUP BY time windows whose results depend on the given groups' points in a time
+ * span, including neighboring windows (see seams.ts).
+ */
 export function findAffectedWindows(
   statement: SelectStatement,
   context: SelectContext,
@@ -46,7 +50,8 @@ export function findAffectedWindows(
       return JSON.stringify(dimensions.map((name) => tagValue(tags, name) ?? ""));
     };
     let spans = new Map(changed.groups.map(({ tags }) => [keyOf(tags), changed.span]));
-    // Rows that change in a subquery count as changed points for the enclosing query.
+    // Widen the affected time spans from the innermost subquery outward: rows that change in a
+    // subquery are changed points for the enclosing query.
     for (const run of runs) {
       const wider = new Map(spans);
       for (const group of await pacer.run(run.planGroups())) {

@@ -26,7 +26,7 @@ export function findLikelyMistakes(
     const plan = planWithoutRunning(statement, { ...given, warn });
     for (const tag of unknownTags(plan)) found.add(`${unknownNameWarningPrefix} ${tag}`);
     checkArgumentTypes(plan);
-    // Columns of a wildcard are not known without data.
+    // Check HAVING only if there are columns, because a wildcard has none until there is data.
     if (plan.fields.length > 0) compileHaving(plan);
   } catch (error) {
     found.add(`the query cannot run: ${toCronosError(error).message}`);

@@ -72,7 +72,7 @@ export function parseCount(cursor: TokenCursor, keyword: Keyword): number {
   if (!cursor.accept(keyword)) return 0;
   const token = cursor.next();
   if (token.kind !== "INTEGER") throw cursor.unexpected(token, "integer");
-  // No result has more rows than a double can count.
+  // Clamp to the largest safe integer, which is more rows than any result has.
   return Math.min(Number(token.text), Number.MAX_SAFE_INTEGER);
 }
 

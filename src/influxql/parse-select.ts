@@ -31,7 +31,7 @@ export function parseSelect(cursor: TokenCursor, isTargetRequired = false): Sele
   const sources = parseSources(cursor, (inner) => parseSelect(inner));
   const condition = parseCondition(cursor);
   const dimensions = parseDimensions(cursor);
-  // HAVING filters computed rows: it needs a function call among the fields.
+  // Accept HAVING only if a field has a function call, because it filters computed rows.
   const mayHave = fields.some(({ expression }) => anyExpression(expression, isCall));
   const early = mayHave ? parseHaving(cursor) : undefined;
   const fill = parseFill(cursor);

@@ -84,7 +84,8 @@ function parseSelection(
 
 /** Rejects qualified names, because deletes apply to all policies of the current database. */
 function checkUnqualified(sources: readonly Measurement[]): void {
-  // InfluxDB 1.x reports only the last of these errors, and always at line 1, char 1.
+  // Check in reverse, because InfluxDB 1.x reports only the last qualified name, and always at line
+  // 1, char 1.
   for (const { database, policy } of sources.toReversed()) {
     if (policy !== "") throw new ParseError("retention policy not supported at line 1, char 1");
     if (database !== "") throw new ParseError("database not supported at line 1, char 1");

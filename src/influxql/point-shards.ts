@@ -46,7 +46,9 @@ export interface ScanRequest {
   readonly pointsMax: number;
 }
 
-/** Points for which the condition holds, with a column for each slot. */
+/**
+ * Points that match the WHERE condition, with a column for each field or tag that the query reads.
+ */
 export interface SerializedPoints {
   readonly startHour: number;
   readonly offsets: Float64Array;
@@ -69,7 +71,10 @@ export interface SeriesPage extends ReadCount {
 export interface PushedDownCall {
   readonly call: Call;
   readonly slot: number;
-  /** Whether a shard returns its accumulator state for each window, or candidate points. */
+  /**
+   * What a shard returns: its accumulator state for each window, or the points that the function
+   * might select.
+   */
   readonly sends: "state" | "points";
   readonly isInteger: boolean;
   readonly tagSlots: readonly number[] | undefined;
@@ -89,7 +94,8 @@ export type AccumulatorState = (number | bigint | string | boolean | undefined)[
 
 export interface PartialResult extends ReadCount {
   /**
-   * The start times of the result's windows, or undefined if it has every window of a dense grid.
+   * The start times of the result's windows, or undefined if it has every window of the query's
+   * time range.
    */
   readonly starts: readonly bigint[] | undefined;
   /** The accumulator states, ordered by call and then by window. */

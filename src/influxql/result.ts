@@ -70,7 +70,10 @@ export interface SelectContext {
   readonly pagedValues?: number;
   /** Selects the groups to compute. If omitted, all groups are computed. */
   readonly wants?: ((group: NamedGroup) => boolean) | undefined;
-  /** The span that a GROUP BY time query computes. If omitted, its condition sets the range. */
+  /**
+   * The time span that a GROUP BY time query computes, reading neighboring windows as needed (see
+   * seams.ts). If omitted, its condition sets the range.
+   */
   readonly seamless?: SeamlessSpan | undefined;
   /** Cancels the query, which then fails with the signal's reason. */
   readonly signal: CancelSignal;

@@ -21,7 +21,10 @@ const GAP_WINDOWS = 1000n;
 export interface WindowDependencies {
   /** Whether results also depend on later windows. */
   readonly looksAhead: boolean;
-  /** Whether the query has a function with unbounded history, which restarts in each period. */
+  /**
+   * Whether the query has a function with unbounded history, such as cumulative_sum(). It restarts
+   * periodically (see restartPeriodOf()).
+   */
   readonly isEndless: boolean;
 }
 
@@ -54,15 +57,18 @@ export function windowDependenciesOf(select: SelectStatement): WindowDependencie
   };
 }
 
-/** Returns the longest gap between points, in nanoseconds, that a seamless query bridges. */
+/**
+ * Returns the longest gap between points, in nanoseconds, across which a function such as
+ * difference() still uses the neighboring value.
+ */
 export function maxBridgedGapNs(interval: TimeInterval): bigint {
   const windows = GAP_WINDOWS * maxWindowLengthNs(interval);
   return windows > DAY_NS ? windows : DAY_NS;
 }
 
 /**
- * Returns the restart period: an hour, a day or a year. A window belongs to the period of its
- * start.
+ * Returns how often functions such as cumulative_sum() restart: every hour, day or year. A window
+ * belongs to the period of its start.
  */
 export function restartPeriodOf(interval: TimeInterval): TimeInterval {
   const length = maxWindowLengthNs(interval);

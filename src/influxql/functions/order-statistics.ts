@@ -12,7 +12,7 @@ export function compareValues(a: FieldValue, b: FieldValue): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** The number of values processed between two pauses. */
+/** The number of values processed between two chances to yield to the event loop. */
 const STEP = 16_384;
 
 /** Returns the middle value, the mean of the two middle values, or undefined if there are none. */

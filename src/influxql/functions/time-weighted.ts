@@ -43,7 +43,8 @@ export class TimeWeightedFunction implements PointFunction {
   constructor(options: TimeWeightedOptions) {
     const { from, to } = options;
     this.#options = options;
-    // `time > t` and `time < t` were converted to t ± 1 ns, but the area should extend to t itself.
+    // Move a bound that is 1 ns inside a whole microsecond back onto it. `time > t` and `time < t`
+    // were converted to t ± 1 ns, but the area should extend to t itself.
     this.#start = (from - 1n) % 1000n === 0n ? from - 1n : from;
     this.#end = (to + 1n) % 1000n === 0n ? to + 1n : to;
   }

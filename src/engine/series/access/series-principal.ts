@@ -25,7 +25,10 @@ export interface SeriesPrincipal {
   readonly pattern: MeasurementPattern | undefined;
 }
 
-/** Principals can be cached, because they read the account's permissions at each check. */
+/**
+ * Caches one principal per account. It never goes stale, because it reads the account's permissions
+ * at each check.
+ */
 const principals = new WeakMap<Account, SeriesPrincipal>();
 
 export function userPrincipal(account: Account): SeriesPrincipal {

@@ -48,7 +48,8 @@ export function requiredPrivileges(statement: Statement): readonly RequiredPrivi
       return [read(database), ...named.map((source) => read(source.database))];
     }
     default:
-      // This includes statements added in the future, so that none is unprotected by accident.
+      // Require an administrator for all other statements, so that a newly added kind is not left
+      // unprotected by accident.
       return ["admin"];
   }
 }

@@ -79,8 +79,8 @@ export class LocalPointStore implements PointStore {
   }
 
   /**
-   * If `isNoted` is true, no removal notes are written, because the meta shard's log already has
-   * them.
+   * Deletes individual points, and records in the log which of them existed. Pass `isNoted` to skip
+   * the recording when the meta shard's log already lists them.
    */
   async retract({ times, ...place }: IndividualPoints, isNoted = false): Promise<void> {
     /** The series ids that the current operation has removed, by time. */

@@ -51,8 +51,8 @@ export class Outbox {
   #last: Key = "";
   #delivered: Key = "";
   /**
-   * The next key consists of this prefix for the log record and a sequence number within the
-   * record.
+   * The key prefix of the entries added in the current log record. `#sequence` is appended to form
+   * each key.
    */
   #record: Key = "";
   #sequence = 0;
@@ -134,7 +134,8 @@ export class Outbox {
   }
 
   /**
-   * Waits for drained(), and then runs a job between two rounds, when no entry is partly delivered.
+   * Waits for drained(), and then runs a job between two delivery rounds, when no entry is partly
+   * delivered.
    */
   async betweenRounds<T>(job: () => T | Promise<T>): Promise<T> {
     await this.drained();

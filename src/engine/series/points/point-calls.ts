@@ -22,7 +22,9 @@ export interface PointCalls {
   apply(deliveries: readonly OutboxDelivery[], end: Key): string | undefined;
   /** Writes the batches in order, and resolves when they are durable. */
   store(batches: readonly WriteBatch[]): void;
-  /** This call and the next four correspond to methods of `PointStore`. */
+  /**
+   * delete(), seal(), windows(), seriesIn() and empty() forward to the called shard's `PointStore`.
+   */
   delete(what: PointsDelete): void;
   seal(): void;
   windows(policyId: number | undefined): readonly WindowId[];
@@ -46,7 +48,7 @@ export interface PointLinks {
 
 const SLOT_BITS = Math.log2(SLOT_COUNT);
 /**
- * 2^32 divided by the golden ratio. Multiplying by it spreads consecutive ids evenly over the
+ * 2^32 divided by the golden ratio. Multiplying by it spreads consecutive ids evenly over the hash
  * slots.
  */
 const GOLDEN = 0x9e3779b9;
@@ -56,8 +58,8 @@ export function seriesSlot(seriesId: number): number {
 }
 
 /**
- * Returns the shard to read a series from. During a move this is the source shard, which has all
- * points.
+ * Returns the shard to read a series from. While its hash slot is moving, this is the old owner,
+ * which still has all points.
  */
 export function shardToReadSeries(map: SlotMap, seriesId: number): number {
   const slot = seriesSlot(seriesId);

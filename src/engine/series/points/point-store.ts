@@ -31,8 +31,8 @@ export interface FieldCondition {
 }
 
 /**
- * A request to find which of these series have no points in these policies. Points in the window
- * `but` are ignored.
+ * A request to find which of the listed series have no points in the listed retention policies.
+ * Points in the storage window given as `but` are ignored.
  */
 export interface EmptySeriesRequest {
   readonly seriesIds: Uint32Array;
@@ -44,7 +44,7 @@ export interface PointStore {
   readonly isSpread: boolean;
   /** Returns a promise to await before the next write if there is backpressure. */
   room(): Promise<void> | undefined;
-  /** This method and the next four correspond to methods of `SeriesStorage`. */
+  /** write(), drop(), seal(), delete() and windows() are documented on `SeriesStorage`. */
   write(tx: Transaction, batch: WriteBatch): void;
   drop(tx: Transaction, what: DroppedPoints): void;
   seal(): Promise<void>;

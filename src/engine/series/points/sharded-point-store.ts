@@ -1,6 +1,6 @@
 /**
  * The meta shard's `PointStore` when there are several shards. Each series is stored on the owner
- * of its slot. Points have their own slot map, which follows the slot map of the keys
+ * of its hash slot. Points have their own slot map, which follows the slot map of the keys
  * (point-mover.ts). While a slot moves, its points are written to both the source and the new
  * owner, and are read from the source.
  */
@@ -47,13 +47,13 @@ export class ShardedPointStore implements PointStore {
   readonly isSpread = true;
   readonly outbox: Outbox;
   /**
-   * Serializes deletes and the copy steps of a move, so that a copy cannot restore points deleted
-   * after it read them.
+   * Serializes deletes with the copying of points to a new owner shard, so that copying cannot
+   * restore points that were deleted after it read them.
    */
   readonly deleteAndCopyQueue = new SerialQueue();
   /**
-   * Copies moving series ahead of schedule. The PointMover sets this function, and it must be
-   * called within `deleteAndCopyQueue`.
+   * Copies the given series to their new owner shard now, if their hash slots are moving. The
+   * PointMover sets this function, and it must be called within `deleteAndCopyQueue`.
    */
   copyNow: (measurementId: number, seriesIds: Uint32Array) => Promise<void> = async () => {};
   readonly #shard: Shard;
@@ -130,7 +130,7 @@ export class ShardedPointStore implements PointStore {
     return write.finally(() => this.#direct.delete(write));
   }
 
-  /** Waits for the direct writes that have begun so far. */
+  /** Waits for the writes in flight that bypass the outbox. */
   directWritesDone(): Promise<unknown> | undefined {
     return this.#direct.size === 0 ? undefined : Promise.allSettled(this.#direct);
   }
@@ -180,11 +180,11 @@ export class ShardedPointStore implements PointStore {
       while (calls === undefined) {
         const service = await this.whenReachable();
         const map = this.#map;
-        // The new owner can evaluate the condition on a point only if it has all of the point's
-        // fields.
+        // Copy moving series to their new owner first: it needs all fields of a point to evaluate
+        // the delete's condition.
         if (map.isMoving && where) await this.copyNow(where.measurementId, seriesIds);
-        // Start between two delivery rounds, so that both copies of a moving series lose the same
-        // points.
+        // Send the delete between two outbox delivery rounds, so that the old and the new owner of
+        // a moving series delete the same points.
         calls = await this.outbox.betweenRounds(() => {
           if (map !== this.#map) return undefined;
           return splitDeleteByShard(what, map).map(([shard, part]) =>
@@ -214,7 +214,7 @@ export class ShardedPointStore implements PointStore {
       points,
     );
     for (const removals of removalLists({ ...points, times })) {
-      // If only one shard is left by now, the outbox must stay empty.
+      // Delete locally if only one shard is left by now, because the outbox must then stay empty.
       if (!this.isInUse) return this.#local.retract(points);
       await this.#shard.execute((tx) => {
         tx.useReserve();
@@ -260,7 +260,8 @@ export class ShardedPointStore implements PointStore {
 
   /**
    * Waits until the outbox is drained and the shards are up. Calls made immediately afterwards can
-   * rely on the current map, because drops caused by a later map follow them over the same links.
+   * rely on the current slot map: if it changes, the requests to drop moved points travel over the
+   * same links, and so arrive later.
    */
   async #drainedAndReached(): Promise<LinkService<PointCalls>> {
     if (!this.#isFollower) await this.outbox.drained();
@@ -287,7 +288,8 @@ export class ShardedPointStore implements PointStore {
   }
 
   async #deliver(entries: readonly OutboxDelivery[], end: Key): Promise<void> {
-    // A direct write that arrived after the drop would leave points that are never deleted.
+    // Before delivering a drop, wait for writes that bypass the outbox. If they arrived after it,
+    // their points would never be deleted.
     if (entries.some(([, { kind }]) => kind === "drop")) await this.directWritesDone();
     const parts = splitOutboxByShard(entries, this.#map);
     const service = await this.whenReachable([...parts.keys()]);

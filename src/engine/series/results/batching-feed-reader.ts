@@ -12,7 +12,10 @@ import type {
   SeriesFeedReader,
 } from "./series-feed.ts";
 
-/** An item takes no further writes once it reaches this number of rows or the size below. */
+/**
+ * Queued writes are combined into one feed item until it has this many rows, or
+ * `FEED_BATCH_BYTES_MAX` bytes.
+ */
 export const FEED_BATCH_ROWS_MAX = 10_000;
 export const FEED_BATCH_BYTES_MAX = 2 * 1024 * 1024;
 
@@ -76,7 +79,7 @@ export class BatchingFeedReader implements SeriesFeedReader {
 
   async #first(): Next {
     const next = this.#next ?? this.#ask();
-    // Asking for the next item means that the previous item has been processed.
+    // Treat the previous item as processed, because the consumer is asking for the next one.
     this.#before = undefined;
     const { isUpToDate } = this.#reader;
     const first = await next;

@@ -41,7 +41,7 @@ export function linesOfPoints(points: readonly Point[]): string {
  */
 export async function encodedPoints(points: readonly Point[]): Promise<Uint8Array> {
   if (points.length <= sliceMax) return Buffer.from(linesOfPoints(points));
-  // A caller that does not wait for the write may reuse the array.
+  // Copy the array, because a caller that does not await the write may reuse it.
   const all = [...points];
   const pieces: Buffer[] = [];
   for (let at = 0; at < all.length; at += sliceMax) {

@@ -2,7 +2,9 @@
 import type { ErrorCode } from "../../../base/errors.ts";
 import type { SeriesChunk, Value } from "../../../influxql/result.ts";
 
-/** One value in a result row. Only the destinations of subscriptions are lists. */
+/**
+ * One value in a result row. A list occurs only in the destinations column of SHOW SUBSCRIPTIONS.
+ */
 export type Cell = Value | readonly string[];
 
 /** Some rows of one series. A table without a name has the name "". */

@@ -30,7 +30,7 @@ export class ReadCounters {
     };
   }
 
-  /** Wraps the shards so that their scans and folds are counted. */
+  /** Wraps the shards so that their scans and partial aggregations are counted. */
   wrapShards(shards: PointShards): PointShards {
     const counted = <T extends ReadCount>(
       asked: readonly RequestedSeries[],

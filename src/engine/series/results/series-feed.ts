@@ -8,7 +8,8 @@
  *
  * A slow reader therefore costs no memory. It prevents trimming of the log from its position, up to
  * LOG_HELD_BYTES_MAX. If the log is trimmed anyway, the reader continues with the stored writes
- * that are not sealed yet, and receives a gap in place of sealed writes.
+ * that are not yet sealed (compacted into blocks), and receives a "gap" item in place of the sealed
+ * ones.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { logIndex } from "../../../base/ids.ts";
@@ -39,7 +40,7 @@ export type SeriesFeedItem =
       readonly kind: "points";
       readonly index: LogIndex;
       readonly batches: readonly WriteBatch[];
-      /** The results that continuous queries retracted. */
+      /** The points that continuous queries deleted because they were outdated results. */
       readonly removals: readonly PointRemoval[];
       /** The distinct pairs of retention policy and measurement that this item affects. */
       readonly places: readonly MeasurementInPolicy[];
@@ -88,7 +89,7 @@ export class SeriesFeed {
   readonly #live = new Set<FeedReader>();
   readonly #isSharded: () => boolean;
   #pump: AsyncIterableIterator<LogRecord> | undefined;
-  /** The last record the pump delivered. */
+  /** The last record that the shared log reader (`#pump`) has dispatched. */
   #pumped: LogIndex;
 
   /** `isSpread` returns true if other shards also store points. */
@@ -127,8 +128,8 @@ export class SeriesFeed {
 
   /**
    * Reads the first write after record `last` from the store, when the log has been trimmed.
-   * Returns a gap if later writes are sealed or on other shards, and undefined if there is no such
-   * write.
+   * Returns a "gap" item if later writes are already compacted into blocks or are on other shards,
+   * and undefined if there is no such write.
    */
   storedAfter(last: LogIndex): SeriesFeedItem | undefined {
     const { durable, durableIndex } = this.#shard;
@@ -143,7 +144,7 @@ export class SeriesFeed {
     return this.#shard.durableIndex;
   }
 
-  /** The last record that the pump has dispatched to live readers. */
+  /** The last record that the shared log reader has dispatched to the feed readers. */
   get pumped(): LogIndex {
     return this.#pumped;
   }
@@ -154,8 +155,8 @@ export class SeriesFeed {
   }
 
   /**
-   * Attaches a reader that has read up to `last` to the pump. Returns false if the reader has not
-   * caught up yet.
+   * Attaches a feed reader that has read up to `last` to the shared log reader. Returns false if it
+   * has not caught up yet.
    */
   join(reader: FeedReader, last: LogIndex): boolean {
     if (this.#pump === undefined) {
@@ -199,7 +200,7 @@ export class SeriesFeed {
 /** One reader of the feed. Calls of next() must not overlap. */
 class FeedReader implements SeriesFeedReader {
   readonly #feed: SeriesFeed;
-  /** The items that the pump has queued, oldest first. */
+  /** The items that the shared log reader has queued, oldest first. */
   #queue: SeriesFeedItem[] = [];
   #queuedBytes = 0;
   #isLive = false;
@@ -278,7 +279,7 @@ class FeedReader implements SeriesFeedReader {
     return Promise.resolve({ done: true, value: undefined });
   }
 
-  /** Receives an item from the pump. */
+  /** Receives an item from the shared log reader. */
   take(fed: SeriesFeedItem): void {
     if (fed.index <= this.#last) return;
     if (!this.#isWanted(fed)) {
@@ -288,7 +289,7 @@ class FeedReader implements SeriesFeedReader {
     if (fed.kind === "points") this.#queuedBytes += fed.bytes;
     this.#queue.push(fed);
     if (this.#queuedBytes > FEED_QUEUE_BYTES_MAX && this.#queue.length > 1) {
-      // The queue is dropped: the reader continues in the log, which has the same writes.
+      // Discard the queue. This reader will read the same writes from the log instead.
       this.#queue = [];
       this.#queuedBytes = 0;
       this.#leave();
@@ -296,7 +297,7 @@ class FeedReader implements SeriesFeedReader {
     this.#wake?.();
   }
 
-  /** Called when the log was trimmed before the pump had read it. */
+  /** Called when the log was trimmed before the shared log reader had read it. */
   fellBehind(): void {
     this.#isLive = false;
     this.#wake?.();
@@ -329,8 +330,8 @@ class FeedReader implements SeriesFeedReader {
   }
 
   /**
-   * Reads one record directly from the log, or rejoins the pump. Returns undefined if that produced
-   * no wanted item.
+   * Reads one record directly from the log, or rejoins the shared log reader. Returns undefined if
+   * that produced no wanted item.
    */
   async #readFromLog(): Promise<SeriesFeedItem | undefined> {
     if (this.#feed.join(this, this.#last)) {

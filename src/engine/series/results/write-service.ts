@@ -28,15 +28,16 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 
-/** The maximum size of one slice: a few milliseconds of work. */
+/** The most line protocol that one shard operation writes: a few milliseconds of work. */
 const slice = { lines: 5000, bytes: 1024 * 1024 };
 /**
- * The number of times that a slice waits under backpressure before it risks an OVERLOADED error.
+ * The number of times that each slice of a request body waits under backpressure before it risks an
+ * OVERLOADED error.
  */
 const WAITS_MAX = 64;
 /**
- * The time limit for parsing one slice. Storing the slice takes several times as long if its series
- * are new.
+ * The time limit for parsing one slice of a request body. Storing the slice takes several times as
+ * long if its series are new.
  */
 const SLICE_MS = 6;
 
@@ -115,15 +116,16 @@ export class SeriesWriteService {
    */
   write(request: LineWriteRequest | Promise<LineWriteRequest>): Promise<WriteReport> {
     return this.#shard.longWrites.run(() => {
-      // Writes run in the order in which they were requested.
+      // Start at once unless the request is still a promise, so that writes run in the order in
+      // which they were requested.
       if (!(request instanceof Promise)) return this.#write(request);
       return request.then((made) => this.#write(made));
     });
   }
 
   /**
-   * Resolves the target of a body that another process holds, and calls `write`, which returns
-   * whether it stored the body.
+   * Handles a write whose lines are in another process. Looks up the database and policy, and calls
+   * `write`, which returns whether it stored the lines. Resolves with undefined if it did not.
    */
   writeRemoteBody(
     request: LineWriteRequest,
@@ -311,7 +313,10 @@ export class SeriesWriteService {
     };
   }
 
-  /** A database can be dropped between two slices. */
+  /**
+   * Throws if the database or policy no longer exists, because it can be dropped between two slices
+   * of a write.
+   */
   #checkStillThere({ database, policy }: LineSource): void {
     const now = this.#models.catalog.database(database.name);
     const isThere = now?.id === database.id && now.policies.some(({ id }) => id === policy.id);

@@ -95,7 +95,8 @@ function plansOf(compiled: CompiledSelect, source: Source, context: ExplainConte
       return [planSelect({ ...compiled, statement }, settings)];
     }
     default: {
-      // Each side of a join is read completely, and the condition is applied afterwards.
+      // Plan each side of a join as SELECT * without WHERE, because a join reads its sides
+      // completely and filters afterwards.
       const fields = [{ expression: { kind: "wildcard", type: undefined }, alias: "" }] as const;
       const side = { ...compiled, fields, condition: undefined };
       return source.sources.flatMap((each) => plansOf(side, each, context));

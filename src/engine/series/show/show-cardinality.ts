@@ -83,8 +83,8 @@ function* countOf(
       return (yield* tagKeysOfMatchingSeries(measurement, condition, state)).length;
     case "tag values": {
       if (filter === undefined) return 0;
-      // The values of a single tag are already distinct and may be numerous, so the set is used
-      // only for several tags.
+      // Deduplicate values only if there are several tags. The values of a single tag are already
+      // distinct, and may be numerous.
       const hasSeveral = filterTagKeys(measurement, filter, state).length > 1;
       const values = new Set<string>();
       let count = 0;

@@ -31,15 +31,15 @@ import type { Steps } from "../state/steps.ts";
 import { ITEMS_PER_STEP } from "../state/steps.ts";
 
 /**
- * The lazily computed result of a SHOW statement. An undefined item marks a point where the query
- * may pause.
+ * The lazily computed result of a SHOW statement. An undefined item lets the query yield to the
+ * event loop.
  */
 export type ShowResultSteps = Iterable<ResultSeries | undefined>;
 
 /** The number of rows in one chunk of a table. */
 const PIECE_ROWS = 1000;
 
-/** Batches of rows. The query may pause after each batch, even an empty one. */
+/** Batches of rows. The query may yield to the event loop after each batch, even an empty one. */
 type RowGroups<T = readonly string[]> = Iterable<readonly T[]>;
 
 /**

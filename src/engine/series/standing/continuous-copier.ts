@@ -24,8 +24,8 @@ import { FeedConsumer } from "./feed-consumer.ts";
 const RETRY_MS = 1000;
 
 /**
- * The executable form of a copying query. Its copy functions resolve with an error message if the
- * target rejected points.
+ * The executable form of a continuous query without GROUP BY time, which copies rows to its target.
+ * Its copy functions resolve with an error message if the target rejected points.
  */
 export interface CopyPlan {
   readonly reads: SourcePredicate;
@@ -86,7 +86,7 @@ export class ContinuousCopier {
     }
   }
 
-  /** Copies a span now, for RUN CONTINUOUS QUERY. */
+  /** Copies the rows of a time range to the query's target now, for RUN CONTINUOUS QUERY. */
   async runNow({ databaseId, name }: Omit<Query, "content">, span: TimeSpan): Promise<void> {
     for (const copying of this.#running.values()) {
       const query = copying.definition;
@@ -117,7 +117,7 @@ class CopyingQuery extends FeedConsumer<StoredContinuousQuery> {
   readonly #options: ContinuousCopierOptions;
   readonly #plan: CopyPlan;
   readonly #ended: Promise<void>;
-  /** Serializes copies, so that a point's newer value is always written last. */
+  /** Serializes the writes to the target, so that a point's newer value is always written last. */
   readonly #copies = new SerialQueue();
 
   constructor(options: ContinuousCopierOptions, query: Query) {
@@ -170,8 +170,8 @@ class CopyingQuery extends FeedConsumer<StoredContinuousQuery> {
   }
 
   /**
-   * Retries a copy after transient errors. After a permanent error, it logs a warning and skips the
-   * rows.
+   * Calls `copy`, and retries it after transient errors. After a permanent error, it logs a warning
+   * and skips the rows.
    */
   async #copyWithRetries(copy: () => Promise<string | undefined>): Promise<void> {
     while (await this.mayRun()) {

@@ -39,13 +39,14 @@ export interface ContinuousPlan extends LatePointFilter {
   /** Returns the start of the BACKFILL in Unix nanoseconds, or undefined if the query has none. */
   readonly firstPast: () => Promise<bigint | undefined>;
   /**
-   * Removes the windows that must not be recomputed from a span: windows before `known`, which
-   * already have results, if retention has deleted some of their points.
+   * Returns the part of a time span that is safe to compute. It excludes windows that already have
+   * results (those before `known`) and have since lost source points to retention.
    */
   readonly wholePart: (span: TimeSpan, known: bigint) => TimeSpan | undefined;
   /**
-   * Computes the recomputable windows of a span and the windows that depend on them. Resolves when
-   * the results are durable, with the target's rejection, if any.
+   * Computes the windows of a time span, except those that `wholePart` excludes, and the windows
+   * that depend on them. Resolves when the results are durable, with the reason if the target
+   * measurement rejected any.
    */
   readonly run: (span: TimeSpan, state: ContinuousRunState) => Promise<TargetRejection | undefined>;
 }
@@ -56,7 +57,7 @@ export interface ContinuousRunState {
    * retracted.
    */
   readonly known: bigint;
-  /** The source points that other queries have retracted. */
+  /** The source points that upstream continuous queries have deleted as outdated. */
   readonly removals: readonly PointRemoval[];
 }
 
@@ -139,7 +140,8 @@ function pointReads(
     const fields = catalog.measurementById(measurementId)?.fields ?? [];
     const start = batch.fieldStart[row] as number;
     const end = batch.fieldStart[row + 1] as number;
-    // A row without fields stands for a retracted point, which may have had any field.
+    // Treat a row without fields as a match: it stands for a deleted point, which may have had any
+    // field.
     if (start === end) return true;
     for (let at = start; at < end; at++) {
       if (names.has(fields[batch.fieldIds[at] as number]?.name ?? "")) return true;
@@ -161,7 +163,10 @@ function continuousIntervals(
   return { interval, offset, every: resampleEveryNs, for: resampleForNs };
 }
 
-/** Aligns a scheduled span to the query's windows. Returns undefined if none of them has ended. */
+/**
+ * Aligns the time span of a scheduled run to the query's windows. Returns undefined if none of them
+ * has ended.
+ */
 function groupsOver(interval: TimeInterval, span: TimeSpan, now: bigint): TimeSpan | undefined {
   if (hasUniformWindows(interval)) return span;
   const last = windowOf(interval, span.to - 1n);
@@ -170,7 +175,7 @@ function groupsOver(interval: TimeInterval, span: TimeSpan, now: bigint): TimeSp
   return to > from ? { from, to } : undefined;
 }
 
-/** Returns the windows of a span that begin at `first` or later. */
+/** Returns the windows of a time span that begin at `first` or later. */
 function wholePart(interval: TimeInterval, span: TimeSpan, first: bigint): TimeSpan | undefined {
   if (windowOf(interval, span.from).start >= first) return span;
   const from = windowOf(interval, first - 1n).end;

@@ -27,9 +27,15 @@ type Row = NamedDefinition<StoredContinuousQuery>;
 
 /** The in-memory state of one query. */
 export interface ContinuousQueryState {
-  /** The values of `ran` and `done` that the run in progress will save. */
+  /**
+   * The progress that the current run will save: its own time (`ran`), and the time up to which it
+   * computes windows (`done`).
+   */
   inProgress?: { readonly ran: bigint; readonly done: bigint } | undefined;
-  /** The last run included all writes up to record `index` in the windows starting at `from`. */
+  /**
+   * What the last run covered: all writes up to log record `index`, in the windows starting at
+   * `from`. Those writes do not count as late.
+   */
   counted?: { readonly index: LogIndex; readonly from: bigint };
   /** The time at which to continue a run that exceeded `WINDOWS_PER_RUN_MAX`. */
   reached?: bigint | undefined;
@@ -87,7 +93,7 @@ export class ContinuousQuerySet {
     return this.#states.get(key);
   }
 
-  /** Discards the state of all other queries. */
+  /** Discards the state of the queries that are not in `keys`. */
   keepOnly(keys: ReadonlySet<string>): void {
     for (const key of this.#states.keys()) if (!keys.has(key)) this.#states.delete(key);
   }

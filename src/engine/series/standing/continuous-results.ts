@@ -74,7 +74,7 @@ export class ContinuousResults {
     this.#queries = queries;
     this.#watch = new LatePointWatcher({
       ...options,
-      // A query that has computed nothing yet cannot have late points.
+      // Skip queries that have computed nothing yet, because they cannot have late points.
       kept: () =>
         this.#queries.list().flatMap(({ content }) => (content.done ? [content.seen] : [])),
       keep: () => this.#savePositions(),
@@ -109,7 +109,10 @@ export class ContinuousResults {
     this.#watch.stop();
   }
 
-  /** Computes a span, and resolves with whether the target accepted all results. */
+  /**
+   * Computes the windows of a time span, and resolves with whether the target measurement accepted
+   * all results.
+   */
   async compute(
     query: ContinuousQueryId,
     plan: ContinuousPlan,
@@ -149,7 +152,8 @@ export class ContinuousResults {
     await shard.execute((tx) => {
       const content = definitions.get(query.databaseId, query.name);
       if (content === undefined || content.text !== (change.text ?? content.text)) return;
-      // `late` must cover all late points up to `seen`, and all rejected results.
+      // Save the late and the rejected windows together with the log position (`seen`), because a
+      // restart looks for late points only after that position.
       const key = continuousQueryKey(query);
       const late = storedSpans(mergeSpans([...this.#late.of(key), ...this.#rejected.of(key)]));
       const seen = this.#removals.settledUpTo(key, this.#watch.seen);
@@ -167,8 +171,8 @@ export class ContinuousResults {
   }
 
   /**
-   * Marks the computed windows that a batch affects. If `removal` is given, the batch stands for
-   * retracted points.
+   * Queues for recomputation the already computed windows that a batch affects. If `removal` is
+   * given, the batch stands for deleted points.
    */
   #markLateWindows(batch: WriteBatch, index: LogIndex, removal?: PointRemoval): void {
     const first = earliestSecondOfBatch(batch);
@@ -181,12 +185,13 @@ export class ContinuousResults {
       try {
         const plan = this.#queries.plan(query, query.content);
         const at = inProgress?.ran ?? (ran === "" ? undefined : BigInt(ran));
-        // During a backfill there is no `ran` yet, and the next run continues after `done`.
+        // Find the time before which points are late. A backfill has no last run time yet and
+        // continues after the computed windows, so use their end.
         let before =
           at === undefined ? upTo : latePointCutoff(plan.intervals, { ran: at, done: upTo });
         if (counted !== undefined && index <= counted.index) before = minOf(before, counted.from);
-        // Scheduled runs cannot find groups that have lost all points, so a retraction always
-        // counts as late.
+        // Treat a deleted point in any computed window as late, because scheduled runs cannot find
+        // groups that have lost all their points.
         const spans = lateSpans(batch, plan, removal === undefined ? before : upTo);
         if (spans.length === 0) continue;
         this.#late.add(key, spans);
@@ -199,7 +204,7 @@ export class ContinuousResults {
         this.#queries.stateOf(query).lateSince ??= this.#options.clock.now();
         this.#armLate();
       } catch {
-        // The query cannot be planned now. The error is reported when it runs.
+        // Skip a query that cannot be planned now. The error is reported when it runs.
       }
     }
   }
@@ -244,7 +249,7 @@ export class ContinuousResults {
     if (!this.#late.isEmpty) this.#armLate(hasFailed ? RETRY_MS : LATE_DELAY_MS);
   }
 
-  /** Recomputes spans, and removes each from `spans` once it is written. */
+  /** Recomputes time spans, and removes each from `spans` once it is written. */
   async #runSpans(
     query: ContinuousQueryId,
     content: StoredContinuousQuery,

@@ -35,7 +35,7 @@ export interface ContinuousRunRequest {
   readonly open: TimeSpan;
   /** The time before which windows may already have results. */
   readonly known: bigint;
-  /** The source points that other queries have retracted. */
+  /** The source points that upstream continuous queries have deleted as outdated. */
   readonly removals: readonly PointRemoval[];
 }
 
@@ -100,7 +100,10 @@ type Wants = (group: NamedGroup) => boolean;
 
 const all: Wants = () => true;
 
-/** Returns the groups that have any points in the span, or had points that were retracted. */
+/**
+ * Returns the GROUP BY groups that have points in the time span, or had points there that an
+ * upstream query deleted.
+ */
 async function changedGroups(
   groups: SelectStatement,
   { span, removals }: Pick<ContinuousRunRequest, "span" | "removals">,

@@ -153,11 +153,13 @@ export class ContinuousRunner {
     const now = this.#now();
     const { shown, warn } = this.#options;
     runs.lag?.check(this.stateOf(query).lagMs);
-    // The first run skips the lag check, so downtime before this process started causes no warning.
+    // Create the lag monitor only after the check above, so that the first run does not warn about
+    // downtime before this process started.
     runs.lag ??= new LagWarnings(`Continuous query ${shown(query)}`, warn);
     let { done, ran } = content;
     runs.retryAt = undefined;
-    // A failed run leaves `ran` unchanged, so the next run also computes its windows.
+    // The delay before a failed run is retried. A failure leaves the last run time (`ran`)
+    // unchanged, so the retry also covers the failed run's windows.
     let retryMs = 60_000;
     const failure = await this.#queries.reportingFailure(query, async () => {
       const plan = this.#queries.plan(query, content);
@@ -188,7 +190,8 @@ export class ContinuousRunner {
   }
 
   /**
-   * Returns the span that a run at `now` must compute. The span is empty if there is nothing to do.
+   * Returns the time span that a run at `now` must compute. The span is empty if there is nothing
+   * to do.
    */
   async #spanOf(
     plan: ContinuousPlan,

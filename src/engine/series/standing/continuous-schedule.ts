@@ -37,7 +37,7 @@ export function nextRun(intervals: ContinuousIntervals, time: bigint): bigint {
   return floorTo(time, every, intervals.offset) + every;
 }
 
-/** Returns the span that a run at `time` computes, or undefined if no window is complete. */
+/** Returns the time span that a run at `time` computes, or undefined if no window is complete. */
 export function spanOfRun(intervals: ContinuousIntervals, time: bigint): TimeSpan | undefined {
   const { interval, offset } = intervals;
   const every = runInterval(intervals);
@@ -49,8 +49,9 @@ export function spanOfRun(intervals: ContinuousIntervals, time: bigint): TimeSpa
 }
 
 /**
- * Returns the span of all runs that were scheduled between `ran` and `now`, including missed runs.
- * It starts no later than `done`. Returns undefined if the span is empty.
+ * Returns the time span covered by all runs scheduled between the last run (`ran`) and `now`,
+ * including missed ones. It starts no later than `done`, the end of the computed windows. Returns
+ * undefined if it is empty.
  */
 export function spanSinceLastRun(
   intervals: ContinuousIntervals,
@@ -77,7 +78,7 @@ export function latePointCutoff(
   return next === undefined || next.from > done ? done : next.from;
 }
 
-/** Extends a span to the boundaries of the windows that it overlaps. */
+/** Extends a time span to the boundaries of the windows that it overlaps. */
 export function alignToWindows(intervals: ContinuousIntervals, span: TimeSpan): TimeSpan {
   const { interval, offset } = intervals;
   const from = floorTo(span.from, interval, offset);

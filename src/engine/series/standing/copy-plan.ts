@@ -54,8 +54,8 @@ export function planCopyingQuery(text: string, parts: ContinuousQueryParts): Cop
 }
 
 /**
- * Copies new points and retracts outdated copies. Resolves with an error message if the target
- * rejected points.
+ * Copies new points to the query's target, and deletes the target points that they make outdated.
+ * Resolves with an error message if the target rejected points.
  */
 async function copyWrites(
   select: SelectStatement,

@@ -1,6 +1,7 @@
 /**
  * Decides whether points may be written directly to their shards, bypassing the meta shard's log
- * and therefore the feed. This is allowed while no feed reader needs those points.
+ * and therefore the feed of writes (series-feed.ts). This is allowed while no feed reader needs
+ * those points.
  *
  * A stream may resume from an old token, even after a restart, and must then learn whether it
  * missed points. So a row records whether points are bypassing the feed, or up to which record they
@@ -69,7 +70,8 @@ export class FeedBypass {
     try {
       this.#parts.shard.run((tx) => tx.put(bypassKey, jsonBytes(row)));
     } catch {
-      // A failed write is safe: either points keep going through the feed, or streams report a gap.
+      // Ignore the failure, which is safe: either points keep going through the feed, or streams
+      // report a gap.
     }
   }
 }

@@ -1,7 +1,7 @@
 /**
- * The base class of tasks that read the feed from a saved position: copying queries and
- * subscriptions. The position is saved once a second and the log is retained from there, so every
- * write is handled at least once.
+ * The base class of tasks that read the feed of point writes from a saved position: continuous
+ * queries without GROUP BY time, and subscriptions. The position is saved once a second and the log
+ * is retained from there, so every write is handled at least once.
  */
 import { logIndex } from "../../../base/ids.ts";
 import type { NamedDefinition, Definitions } from "../../../models/series/catalog/definitions.ts";
@@ -65,7 +65,7 @@ export abstract class FeedConsumer<Content extends object> {
     return { lagMs: this.reader.lagMs, error: this.problem };
   }
 
-  /** Ends a pause, because permissions may have changed. */
+  /** Wakes the task if it is waiting, so that it rechecks its permissions. */
   wake(): void {
     this.#wake?.();
   }

@@ -48,7 +48,8 @@ export class LatePointWatcher {
     this.#reader = feed.read(this.#firstUnseen());
     this.#release = shard.holdLog(() => {
       const first = this.#firstUnseen();
-      // Save the positions, so that the next attempt to trim the log gets further.
+      // Schedule saving the queries' log positions, so that the next attempt to trim the log gets
+      // further.
       if (first <= this.seen) this.#saveSoon();
       return first;
     });

@@ -8,7 +8,10 @@ import type { StoredSpan } from "../state/definition-contents.ts";
 import { alignToWindows, mergeSpans } from "./continuous-schedule.ts";
 import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
 
-/** The maximum number of separate spans per query. Beyond it, they are merged into one. */
+/**
+ * The maximum number of separate time spans to recompute per query. Beyond it, they are merged into
+ * one.
+ */
 const SPANS_MAX = 1000;
 
 /** The part of a query's plan that is needed to detect late points. */
@@ -19,7 +22,7 @@ export interface LatePointFilter {
 }
 
 export class LateWindows {
-  /** The spans of each query. No list is empty. */
+  /** The time spans that each query must recompute. No list is empty. */
   readonly #spans = new Map<string, readonly TimeSpan[]>();
 
   get isEmpty(): boolean {
@@ -40,8 +43,8 @@ export class LateWindows {
   }
 
   /**
-   * Removes and returns a query's spans. The caller must add() back any spans that it fails to
-   * compute.
+   * Removes and returns a query's late time spans. The caller must add() back any spans that it
+   * fails to compute.
    */
   take(query: string): readonly TimeSpan[] {
     const spans = this.of(query);
@@ -49,7 +52,7 @@ export class LateWindows {
     return spans;
   }
 
-  /** Discards the state of all other queries. */
+  /** Discards the late windows of the queries that are not in `queries`. */
   keepOnly(queries: ReadonlySet<string>): void {
     for (const query of this.#spans.keys()) if (!queries.has(query)) this.#spans.delete(query);
   }

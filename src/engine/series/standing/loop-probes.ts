@@ -97,7 +97,10 @@ export class EchoDetector {
   #line: string | undefined;
   /** The monotonic time at which the line was sampled. */
   #since = 0;
-  /** The last record that could contain the line's echo. A new line is sampled after it. */
+  /**
+   * The last log record in which the sampled line is expected to come back. After that record, a
+   * new line is sampled.
+   */
   #dueBy: number | undefined;
 
   constructor(clock: Clock) {

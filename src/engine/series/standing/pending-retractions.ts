@@ -1,8 +1,8 @@
 /**
- * Holds retracted points until the continuous queries that read them have recomputed their windows.
- * A group that has lost all its points can be found only through these retractions. They are not
- * saved in a query's row; instead `seen` does not advance past them, so a restart reads them from
- * the log again.
+ * Holds retracted points (outdated results that a continuous query deleted) until the continuous
+ * queries that read them have recomputed their windows. A group that has lost all its points can be
+ * found only through these retractions. They are not saved in a query's row; instead its saved log
+ * position (`seen`) does not advance past them, so a restart reads them from the log again.
  */
 import type { LogIndex } from "../../../base/ids.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
@@ -51,7 +51,7 @@ export class PendingRetractions {
     return first === undefined ? seen : Math.min(seen, first.index - 1);
   }
 
-  /** Discards the state of all other queries. */
+  /** Discards the retractions of the queries that are not in `queries`. */
   keepOnly(queries: ReadonlySet<string>): void {
     for (const query of this.#waiting.keys()) if (!queries.has(query)) this.#waiting.delete(query);
   }

@@ -131,8 +131,8 @@ async function* rowItems(
     const token = String(fed.index);
     if (fed.kind === "gap") yield { kind: "gap", token };
     else {
-      // Only the last chunk of a write carries the write's token, because the write is not complete
-      // before then.
+      // Hold back one chunk, so that only the last chunk of a write gets the token that resumes
+      // after that write.
       let held: SeriesChunk | undefined;
       for await (const chunk of source.selectFrom(fed.batches)) {
         if (held !== undefined) yield { kind: "rows", chunk: held, token: String(fed.index - 1) };

@@ -25,7 +25,7 @@ export class RejectedWindows {
     this.#groups.add(query, [span]);
   }
 
-  /** Removes a span that no longer needs a retry. */
+  /** Removes a time span that no longer needs a retry. */
   remove(query: string, { from, to }: TimeSpan): void {
     const rest = this.#groups.take(query).flatMap((span) => [
       { from: span.from, to: span.to < from ? span.to : from },
@@ -37,7 +37,7 @@ export class RejectedWindows {
     );
   }
 
-  /** Discards the state of all other queries. */
+  /** Discards the rejected windows of the queries that are not in `queries`. */
   keepOnly(queries: ReadonlySet<string>): void {
     this.#groups.keepOnly(queries);
     for (const query of this.#next.keys()) if (!queries.has(query)) this.#next.delete(query);

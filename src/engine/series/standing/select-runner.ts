@@ -89,8 +89,8 @@ export class SelectRunner {
   }
 
   /**
-   * Returns the windows whose results depend on the points that the groups have, or had, in the
-   * span.
+   * Returns the GROUP BY time windows whose results are affected when the given groups' points
+   * change within a time span.
    */
   async reach(
     statement: SelectStatement,

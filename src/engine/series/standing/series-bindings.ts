@@ -22,8 +22,8 @@ const CREDITS = 5000;
 /** The interval at which a binding checks whether its database is below its quota again. */
 const FULL_RETRY_MS = 10_000;
 /**
- * The delay for events that were already delivered when the quota was reached. The binding leaves
- * its group before they are due again.
+ * How long to postpone events that were already delivered when the storage quota was reached. The
+ * binding leaves its consumer group before they are due again.
  */
 const POSTPONE_MS = 1_000;
 
@@ -74,7 +74,9 @@ export class SeriesBindings {
     this.#runner.update(wanted);
   }
 
-  /** Restarts the bindings that ended with their topic, if it exists again. */
+  /**
+   * Restarts the bindings that stopped because their topic was deleted, if the topic exists again.
+   */
   readonly #resumeEnded = (): void => {
     // Defer the restart, so that it does not run within the operation that creates the topic.
     void Promise.resolve().then(() => {
@@ -127,7 +129,8 @@ class BoundTopic {
     const { topic } = this.#plan;
     const group = bindingGroup(this.binding.databaseId, this.binding.name);
     const warn = (message: string): void => this.#warn(message);
-    // Every event is settled immediately, so all delivered events can be handled concurrently.
+    // Allow as many handlers as delivered events, because each event is acknowledged or failed
+    // immediately.
     const flow = { credits: CREDITS, handlers: CREDITS };
     return new BindingMember({ model, topic, group, warn, ...flow }, this);
   }
@@ -169,7 +172,7 @@ class BoundTopic {
     const { model, check, write } = this.#options;
     if (this.#quotaTimer === undefined && !this.#isWithinQuota()) void this.#member.leave();
     if (this.#quotaTimer !== undefined) {
-      // A postponed delivery does not count as an attempt.
+      // Postpone the delivery instead of failing it, so that it does not use up an attempt.
       const error = this.problem ?? "";
       this.#member.settle(delivery, { ok: false, error, delayMs: POSTPONE_MS, isPostponed: true });
       return true;

@@ -60,7 +60,10 @@ export interface SeriesStreamsOptions {
   readonly catalog: Catalog;
   readonly feed: SeriesFeed;
   readonly runner: SelectRunner;
-  /** See FeedBypass.streamOpens(). */
+  /**
+   * Called when a stream opens. Returns the log record after which the feed has all points (see
+   * FeedBypass.streamOpens()).
+   */
   readonly onOpen: () => number;
   readonly warn: (message: string) => void;
 }
@@ -252,7 +255,7 @@ export class SeriesStreams {
         try {
           return early === undefined || runner.mayFind(early.condition, reads, batches);
         } catch {
-          // Running the query will report the error.
+          // Assume a match, so that the query runs and reports the error.
           return true;
         }
       },
@@ -284,7 +287,8 @@ export class SeriesStreams {
     const { shard } = this.#options;
     const kept = new Map<string, readonly SeriesChunk[]>();
     return async function* selectWindow(window): AsyncGenerator<SeriesChunk, undefined> {
-      // The cached result is valid until the next durable write.
+      // Include the durable log index in the cache key, so that any later write invalidates the
+      // result.
       const key = `${window.start} ${shard.durableIndex}`;
       const known = kept.get(key);
       if (known !== undefined) {

@@ -314,7 +314,7 @@ export class SeriesTasks {
 
   #displayName({ databaseId, name }: Parameters<FormatDefinitionName>[0]): string {
     const { databases } = this.#options.models.catalog;
-    // The database may already be dropped while one of its tasks is still stopping.
+    // Allow for a missing database: it may be dropped while one of its tasks is still stopping.
     const database = databases.find(({ id }) => id === databaseId)?.name;
     return database === undefined ? `"${name}"` : `"${name}" on ${database}`;
   }

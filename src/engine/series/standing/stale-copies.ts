@@ -1,6 +1,6 @@
 /**
- * Retracts the copies of points that no longer match a query's condition, or that another query has
- * retracted.
+ * Retracts (deletes) points that a continuous query copied to its target, when their source points
+ * no longer match its condition or were retracted by another query.
  *
  *   written points that yield no row ─┐
  *   retracted points ─────────────────┴─▶ does a copy exist? ─▶ SELECT over the stored points

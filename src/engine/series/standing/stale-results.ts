@@ -119,8 +119,8 @@ export class StaleResultRemover {
       }
       if (stale.size === 0) continue;
       const removed = parts.remove({ target, name, series: [...stale.values()] });
-      // Rewrite the other columns after calling remove(), so that they survive it, but without
-      // awaiting it, so that a crash cannot lose them.
+      // remove() deletes whole points, so write back the columns that must survive. Do not await
+      // the removal first, or a crash between the two would lose them.
       const lines = Buffer.from(kept.join("\n"));
       await Promise.all([removed, kept.length > 0 && parts.write({ database, policy, lines })]);
     }

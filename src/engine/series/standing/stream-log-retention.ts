@@ -1,6 +1,7 @@
 /**
  * Retains the last STREAM_RESUME_MS of the log while streams are open, and for that long after the
- * last stream ends. A stream that loses its connection can then resume without a gap.
+ * last stream ends. A stream that loses its connection can then resume without a gap. Times are
+ * mapped to log positions by marks, each a time and the newest durable record at that time:
  *
  *   marks:   12:00 → record 40    12:03 → record 90    12:06 → record 130
  *   at 12:08 the log is held from record 90 on: the newest mark that is STREAM_RESUME_MS old
@@ -17,14 +18,14 @@ export const STREAM_RESUME_MS = 5 * 60_000;
 
 interface Mark {
   readonly at: number;
-  /** The newest durable record at that time. */
+  /** The newest durable log record at the time `at`. */
   readonly index: LogIndex;
 }
 
 export class StreamLogRetention {
   readonly #shard: Pick<Shard, "durableIndex">;
   readonly #clock: Clock;
-  /** The marks, oldest first. The list is empty if no stream needs the log. */
+  /** Timestamped log positions, oldest first. The list is empty if no stream needs the log. */
   #marks: Mark[] = [];
   #streams = 0;
   #lastEnd = 0;

@@ -244,8 +244,8 @@ class DestinationSender extends FeedConsumer<StoredSubscription> {
         await send(destination, probe, this.definition);
       }
     } catch {
-      // Some receivers reject a write without points. Other failures are reported when points are
-      // sent.
+      // Ignore a failed probe, because some receivers reject a write without points. Real failures
+      // are reported when points are sent.
     }
   }
 

@@ -39,7 +39,7 @@ interface KnownGroup {
 
 export interface WindowFillerOptions {
   readonly isLinear: boolean;
-  /** Runs the statement over a span without dropping any rows. See withoutRowFilters(). */
+  /** Runs the statement over a time span without dropping any rows. See withoutRowFilters(). */
   readonly select: (span: TimeSpan) => AsyncIterable<SeriesChunk>;
   /** Counts the points of each group in intervals of length `partNs`. */
   readonly count: (span: TimeSpan, partNs: bigint) => AsyncIterable<SeriesChunk>;
@@ -136,8 +136,8 @@ export class WindowFiller {
     const group = this.#groupOf(chunk);
     if (time < group.seen) return;
     group.seen = time;
-    // With fill(linear) the fill row is always empty. It is kept to mark that interpolated windows
-    // are still to be sent.
+    // Discard the group's cached fill row, except with fill(linear): there the row is always empty,
+    // and it signals that interpolated windows are still to be sent.
     if (!this.#options.isLinear) group.filler = undefined;
   }
 

@@ -33,7 +33,9 @@ export interface WindowResultSource {
   readonly ownersOf?: ((groups: TimeSpan) => Promise<readonly NamedGroup[]>) | undefined;
 }
 
-/** Writes the results of a span. Resolves with an error message if the target rejected points. */
+/**
+ * Writes the results of a time span. Resolves with an error message if the target rejected points.
+ */
 export type WriteWindowResults = (
   groups: TimeSpan,
   rows: WindowResultSource,

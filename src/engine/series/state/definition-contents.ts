@@ -1,6 +1,6 @@
 /** The stored forms of continuous queries, subscriptions, bindings and API keys. */
 
-/** The start and exclusive end of a span, as decimal strings of Unix nanoseconds. */
+/** The start and exclusive end of a time span, as decimal strings of Unix nanoseconds. */
 export type StoredSpan = readonly [from: string, to: string];
 
 /** The stored row of a continuous query. continuous-runner.ts describes its progress fields. */
@@ -13,7 +13,7 @@ export interface StoredContinuousQuery {
   readonly ran: string;
   readonly done: string;
   readonly seen: number;
-  /** The spans that received late points and have not been recomputed yet. */
+  /** The time spans that received late points and have not been recomputed yet. */
   readonly late?: readonly StoredSpan[] | undefined;
   /**
    * Whether the query has no GROUP BY time. continuous-copier.ts then runs it, starting after

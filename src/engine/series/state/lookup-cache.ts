@@ -25,7 +25,10 @@ export class LookupCache {
   readonly #index: SeriesIndex;
   #cached: CachedIndex;
   #version = -1;
-  /** The record that must be durable before snapshots contain `#version` of the index. */
+  /**
+   * The index cache may be used once this log record is durable. Earlier snapshots lack the latest
+   * change of the index.
+   */
   #validFrom = 0;
   #groups = new ShardGroupCache();
   #groupsRecord = -1;

@@ -38,7 +38,10 @@ export function matchSeries(
   return runStepsToEnd(matchSeriesInSteps(condition, place));
 }
 
-/** Like matchSeries(), but can pause. */
+/**
+ * Like matchSeries(), but as a generator, so that the caller can yield to the event loop between
+ * steps.
+ */
 export function* matchSeriesInSteps(
   condition: Expression | undefined,
   place: SeriesMatchContext,

@@ -28,7 +28,7 @@ export function shardGroupsInRange(
   });
 }
 
-/** Returns the fields that have points in the span, with their types in that span. */
+/** Returns the fields that have points in the time range, with their types in that range. */
 export function fieldsInSpan(
   measurement: Measurement,
   span: ShardGroupRange,
@@ -48,7 +48,7 @@ export function fieldsInSpan(
 }
 
 /**
- * Returns one entry for each type that a field has in the span. A field with only one type is
+ * Returns one entry for each type that a field has in the time range. A field with only one type is
  * included even if it has no points.
  */
 export function fieldTypesInSpan(

@@ -25,7 +25,10 @@ export interface SeriesModels {
   readonly lookups: LookupCache;
   /** This shard's storage. Operations on the points of all shards must use `points` instead. */
   readonly storage: SeriesStorage;
-  /** The store that currently holds the points: `own` or `spread`. */
+  /**
+   * The point store in use: `own` if all points are on this shard, and `spread` if they are on
+   * several shards.
+   */
   readonly points: PointStore;
   readonly own: LocalPointStore;
   readonly spread: ShardedPointStore;
@@ -52,7 +55,7 @@ export function openSeriesModels(shard: Shard, background: SeriesBackgroundOptio
   const apiKeys = new Definitions<StoredApiKey>(definitionKind.apiKey, tip);
   const definitions = { continuousQueries, subscriptions, bindings, apiKeys };
   for (const each of [catalog, index, ...Object.values(definitions)]) shard.attach(each);
-  // The storage attaches itself to the shard.
+  // Unlike the models above, the storage calls shard.attach() itself.
   const storage = new SeriesStorage({ shard, ...background });
   index.resumeWork(tip);
   const own = new LocalPointStore(shard, storage, background.clock);

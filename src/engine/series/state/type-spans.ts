@@ -25,7 +25,10 @@ interface Seconds {
   to: number;
 }
 
-/** Returns the spans in time order. There is a single span if no type changes. */
+/**
+ * Returns the time ranges within which no field changes its type, in time order. There is a single
+ * range if no type changes.
+ */
 export function splitAtTypeChanges(
   batches: readonly WriteBatch[],
   { view, catalog }: { readonly view: ReadView; readonly catalog: Catalog },
@@ -51,7 +54,7 @@ export function splitAtTypeChanges(
   });
 }
 
-/** Restricts a data source to the points in the span. */
+/** Restricts a data source to the points in a time range. */
 export function restrictDataToSpan(data: SelectData, span: UniformTypeSpan): SelectData {
   const clip = ({ from = span.from, to = span.to }: FieldTypeTimeRange): UniformTypeSpan => ({
     from: from > span.from ? from : span.from,

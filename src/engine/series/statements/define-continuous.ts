@@ -49,8 +49,8 @@ export function createContinuousQuery(
     throw seriesError("ALREADY_EXISTS", "continuous query already exists");
   }
   if (copies) checkCopy(select, models);
-  // A copying query starts at this record. Other queries check for late points only after their
-  // first run.
+  // A query without GROUP BY time starts copying rows at the log record that creates it. Other
+  // queries need no position yet, because they check for late points only after their first run.
   const begin = copies ? { seen: record - 1, copies } : { seen: 0 };
   const content = { text, ran: "", done: "", ...begin, user };
   models.continuousQueries.put(tx, { databaseId: database.id, name, content });

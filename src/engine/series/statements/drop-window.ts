@@ -62,7 +62,7 @@ export async function dropShard(id: bigint, parts: DropWindowParts): Promise<voi
   const found = shards.find((each) => BigInt(each.id) === id);
   if (found === undefined) return;
   const database = models.catalog.requireDatabase(found.database);
-  // Seal first, because dropWindow() finds series only in blocks.
+  // Flush in-memory points to blocks first, because dropWindow() finds series only in blocks.
   await models.points.seal();
   const { policyId, startHour } = found;
   await dropWindow({ at: { policyId, startHour }, database, isDoomed: () => true }, parts);

@@ -159,8 +159,8 @@ class ChangeWork {
     let left = seriesIds;
     let from = TIME_MIN;
     while (left.length > 0 && isKept()) {
-      // Open new snapshots for each piece, because a long-lived snapshot retains disk space and
-      // slots may move.
+      // Open new snapshots for each batch of points, because a long-lived snapshot retains disk
+      // space and hash slots may move.
       const views = await models.points.views(createPacingContext(clock));
       const owner = views.shardOf(left[0] as number);
       const own = left.filter((id) => views.shardOf(id) === owner);

@@ -107,7 +107,7 @@ export class QueryService {
     const events = this.#runStatements(request, started.query, memory);
     const drop = (): void => {
       memory.end();
-      // The generator is paused at its last event, and ends there.
+      // End the generator, which is suspended at the last event that it yielded.
       void events.return();
     };
     try {
@@ -116,7 +116,8 @@ export class QueryService {
         yield next.value;
         started.goesOn();
         if (!started.query.signal.aborted) continue;
-        // The query was aborted while it waited for its client.
+        // The query was aborted while it waited for its client, so report its unfinished statements
+        // as failed.
         const { kind, statementId } = next.value;
         const failed = kind === "end" ? statementId + 1 : statementId;
         yield* abortedEndEvents(request, failed, clientErrorOf(started.query.signal.reason));

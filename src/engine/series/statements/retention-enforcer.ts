@@ -18,7 +18,8 @@ import type { SeriesModels } from "../state/series-models.ts";
 import { finishMeasurementChange, measurementsWithPendingChanges } from "./pending-changes.ts";
 
 /**
- * The interval between checks. After startup or a policy change, the shorter delay below applies.
+ * The interval between checks for expired data. After startup or a policy change,
+ * `RETENTION_FIRST_CHECK_MS` applies instead.
  */
 export const RETENTION_CHECK_MS = 30 * 60_000;
 export const RETENTION_FIRST_CHECK_MS = 1000;
@@ -87,7 +88,7 @@ export class RetentionEnforcer {
 
   async #check(): Promise<void> {
     const expired = await this.#expired();
-    // Seal first, because dropWindow() finds series only in blocks.
+    // Flush in-memory points to blocks first, because dropWindow() finds series only in blocks.
     if (expired.length > 0) await this.#options.models.points.seal();
     for (const each of expired) {
       if (this.#isClosed) return;

@@ -40,7 +40,10 @@ export interface StatementRun {
   readonly messages: StatementMessage[];
 }
 
-/** Returns the hooks through which long work pauses and notices that its query was aborted. */
+/**
+ * Returns the hooks through which long work yields to the event loop and notices that its query was
+ * aborted.
+ */
 export function statementPace(
   { query, pause }: Pick<StatementRun, "query" | "pause">,
   clock: Clock,
