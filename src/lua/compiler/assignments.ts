@@ -80,7 +80,8 @@ export function compileAssignment(
   }
   const list = compileList(init, scope);
   return (frame) => {
-    // In `i, t[i] = 1, 2`, the key is the old i.
+    // Evaluate all target tables and keys before assigning, so that in `i, t[i] = 1, 2` the key is
+    // the old i.
     const stores = targets.map((target): VariableSetter => {
       if (typeof target === "function") return target;
       const base = target.base(frame);
@@ -94,7 +95,10 @@ export function compileAssignment(
   };
 }
 
-/** Lua reports a failed assignment on the line where its `last` value ends. */
+/**
+ * Compiles the target of an assignment. As in Lua, its errors name the line on which the `last`
+ * value ends.
+ */
 function compileTarget(
   node: Assignment["variables"][number],
   scope: Scope,

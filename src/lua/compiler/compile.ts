@@ -73,8 +73,9 @@ function compilePrototype(node: ast.FunctionDeclaration, scope: Scope): Prototyp
 }
 
 /**
- * Builds the code that creates a closure. Each source is a slot of the outer function or, if
- * negative, the bitwise complement of an upvalue index.
+ * Builds the code that creates a closure. Each entry of `sources` locates a captured variable in
+ * the outer function: the index of a local or, if negative, the bitwise complement of an upvalue
+ * index.
  */
 function instantiating(code: Prototype, sources: readonly number[]): CompiledExpression {
   return ({ slots, upvalues }) => {

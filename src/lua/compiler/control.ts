@@ -30,8 +30,8 @@ export function expressionStatement(results: CompiledExpression<CallResults>): C
 }
 
 /**
- * Runs statements in order and charges `steps` to the meter. Every loop and function body passes
- * through here.
+ * Runs statements in order and charges `steps` against the script's step limit. Every loop and
+ * function body passes through here.
  */
 export function blockStatement(
   all: readonly CompiledStatement[],
@@ -103,7 +103,7 @@ export function numericLoop({ header, variables, body, site }: ForLoop): Compile
     const start = numberOf(values[0], "initial value");
     const limit = numberOf(values[1], "limit");
     const step = numberOf(values[2], "step");
-    // Lua 5.1 subtracts the step first, which can round the start.
+    // Subtract the step and add it back, to round the start value exactly as Lua 5.1 does.
     for (let at = start - step + step; step > 0 ? at <= limit : at >= limit; at += step) {
       store(frame, at);
       const exit = body(frame);

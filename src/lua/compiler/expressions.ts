@@ -77,7 +77,7 @@ export function constantExpression(value: Value): CompiledExpression {
   return () => shared;
 }
 
-/** V8 keeps one copy of each property name, and compares such strings by their addresses. */
+/** Interns a string by using it as a property name, so that V8 can compare it by address. */
 function interned(text: string): string {
   return Object.keys({ __proto__: null, [text]: true })[0] as string;
 }
@@ -96,7 +96,10 @@ export function resolveConstantValue(node: ast.Expression, scope: Scope): Value 
   return variable ? variable.fixed?.value : ifFixed(scope.unit.globals.get(node.name));
 }
 
-/** The host replaces writable tables, such as KEYS, for each run. */
+/**
+ * Returns the value unless it is a writable table, such as KEYS, which the host replaces for each
+ * run.
+ */
 function ifFixed(value: Value): Value {
   return value instanceof Table && !value.isReadOnly ? undefined : value;
 }

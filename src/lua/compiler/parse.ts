@@ -51,7 +51,8 @@ export function parse(source: string, chunk: string): ParsedChunk {
 }
 
 function scan(source: string): Pick<ParsedChunk, "closers"> & { readonly text: string } {
-  // The lexer's error messages read the parser's last tokens, which must exist and be empty.
+  // Parse an empty text first to reset luaparse's last tokens, which its lexer's error messages
+  // read.
   luaparse.parse("", options);
   const lexer = luaparse.parse(source, { ...options, wait: true });
   const closers = new Map<number, number>();

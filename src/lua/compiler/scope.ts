@@ -9,7 +9,10 @@ import { decodeStringLiteral, syntaxError, tooDeepMessage } from "./parse.ts";
 import type { ParsedChunk } from "./parse.ts";
 
 const LOCALS_MAX = 200;
-/** Lua allows 200 levels, but does not count chains such as `a or b or c`, which nest here. */
+/**
+ * The maximum depth of the syntax tree. It exceeds Lua's 200, because chains such as `a or b or c`
+ * count as nesting here but not in Lua.
+ */
 const NESTING_MAX = 1_000;
 
 export type CompiledExpression<T = Value> = (frame: Frame) => T;
@@ -43,9 +46,11 @@ export interface LocalVariable {
   readonly name: string;
   readonly declaration: Node;
   readonly slot: number;
-  /** The slot holds a UpvalueCell instead of the value. */
+  /** Whether the call frame stores the variable in an UpvalueCell instead of directly. */
   readonly isCell: boolean;
-  /** The variable's value if it is a compile-time constant. The slot is then unused. */
+  /**
+   * The variable's value if it is a compile-time constant. It is then not stored in the call frame.
+   */
   readonly fixed: UpvalueCell | undefined;
 }
 

@@ -68,7 +68,10 @@ export const baseFunctions: LibraryFunctions = {
   xpcall,
 };
 
-/** Scripts have no control over the garbage collector. */
+/**
+ * Implements collectgarbage(). It never collects, because scripts have no control over the garbage
+ * collector.
+ */
 function collectgarbage(args: Arguments): CallResults {
   const option = stringArgument(args, 0, "collect");
   if (option === "count") return meter.allocatedBytes / 1024;

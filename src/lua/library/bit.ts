@@ -28,7 +28,10 @@ export const bitFunctions: LibraryFunctions = {
   },
 };
 
-/** The addition rounds to the nearest integer, and leaves that in the low bits of the double. */
+/**
+ * Converts an argument to a 32-bit integer. Adding 2^52 + 2^51 rounds it to the nearest integer,
+ * and leaves that in the low bits of the double.
+ */
 function bitsAt(args: Arguments, at: number): number {
   scratch.setFloat64(0, numberArgument(args, at) + (2 ** 52 + 2 ** 51));
   return scratch.getInt32(4);

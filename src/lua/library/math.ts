@@ -43,7 +43,7 @@ function unary(compute: (x: number) => CallResults): NativeFunction {
   return (args) => compute(numberArgument(args, 0));
 }
 
-/** Redis checks the second argument first. */
+/** Wraps a function of two numbers. The second argument is checked first, as in Redis. */
 function binary(compute: (x: number, y: number) => number): NativeFunction {
   return (args) => {
     const y = numberArgument(args, 1);

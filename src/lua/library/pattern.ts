@@ -217,7 +217,8 @@ export class Matcher {
       return item + 2;
     }
     if (pattern[item] !== "[") return item + 1;
-    // The first member may be "]".
+    // Skip one character before looking for the closing bracket, because a set may start with a
+    // literal "]".
     for (let end = pattern[item + 1] === "^" ? item + 2 : item + 1; end < pattern.length;) {
       chargeSteps(1);
       end += pattern[end] === "%" ? 2 : 1;

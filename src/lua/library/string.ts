@@ -59,7 +59,10 @@ export const stringFunctions: LibraryFunctions = {
   upper: (args) => switchCase(stringArgument(args, 0), isLower),
 };
 
-/** Negative positions count from the end. */
+/**
+ * Converts a negative position, which counts from the end of the string, to one that counts from
+ * the start.
+ */
 function absolute(position: number, { length }: string): number {
   return position < 0 ? Math.max(0, length + position + 1) : position;
 }

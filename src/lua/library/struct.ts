@@ -74,7 +74,7 @@ function sizeOf(args: Arguments): CallResults {
 function pack(args: Value[]): CallResults {
   const fields = fieldsOf(stringArgument(args, 0));
   const result = new TextBuilder();
-  // Redis reports a missing value as nil.
+  // Append a nil, so that a missing argument is reported as nil, as in Redis.
   args.push(undefined);
   let at = 1;
   for (const field of fields) {

@@ -19,7 +19,10 @@ export class TextBuilder {
   }
 }
 
-/** V8 shares the bytes of a substring with the original. */
+/**
+ * Returns a substring. Only a fixed overhead counts toward the memory limit, because V8 shares the
+ * bytes with the original.
+ */
 export function substring(text: string, start: number, end: number): string {
   chargeAllocation(STRING_BYTES);
   return text.slice(start, end);

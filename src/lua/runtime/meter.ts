@@ -41,21 +41,21 @@ const BYTES_PER_STEP = 32;
 const ALLOCATION_BYTES_MAX = 500 * 1024 * 1024;
 /** Up to this nesting, most of the stack is certainly free. */
 const SHALLOW_NESTING = 400;
-/** As arguments of a call, these take 160 KiB of stack. */
+/** reserveStack() passes this array as call arguments, which takes 160 KiB of stack. */
 const stackFiller: readonly number[] = new Array<number>(20 * 1024).fill(0);
 
 interface Run {
   readonly limits: Limits;
   readonly gauges: ResourceGauges;
   readonly deadline: number;
-  /** The remaining step budget, excluding the current slice. */
+  /** The remaining step budget, excluding the steps already granted in `meter.slice`. */
   steps: number;
   /** The smallest heap size seen during the run, from which heap growth is measured. */
   heapBytes: number;
 }
 
 export const meter = {
-  /** Steps left in the slice. */
+  /** The steps left until the clock and the heap are checked again. */
   slice: 0,
   allocatedBytes: 0,
   depth: 0,

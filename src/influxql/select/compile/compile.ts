@@ -37,8 +37,9 @@ export interface CompiledSelect {
 }
 
 /**
- * Compiles a SELECT for a context. A seamless SELECT can read from any time, so its field types are
- * taken from the range that starts one maximum gap before its span.
+ * Compiles a SELECT for a context. If the context sets a time span to compute (`seamless`), the
+ * query may also read points outside it, so field types are taken from a range that starts `gapNs`
+ * earlier.
  */
 export function compileSelectInContext(
   statement: SelectStatement,

@@ -125,7 +125,8 @@ function boundOf(operator: BinaryOperator, operand: Expression, settings: TimeSe
     if (isDate) throw new QueryError("invalid timestamp string");
     throw new QueryError(`invalid operation: time and ${goTypeOf(operand)} are not compatible`);
   }
-  // TIME_MIN is reserved for "no bound". Plain numbers outside the range are clamped instead.
+  // Reject timestamps at or below TIME_MIN, which is reserved for "no bound". Plain numbers outside
+  // the range are clamped instead.
   if (!value.isSpan && value.ns <= TIME_MIN) {
     throw new QueryError(`time ${formatTime(value.ns)} underflows time literal`);
   }

@@ -79,7 +79,10 @@ export function combineVariantColumns(
   return joined.finish();
 }
 
-/** Converts one variant. A cast to the type in which it was written returns the original values. */
+/**
+ * Converts the values of one of a field's stored types. A cast to the type in which it was written
+ * returns the original values.
+ */
 function columnAs(own: Column, { type, setType }: MixedTypeColumn): Column | undefined {
   if (setType === undefined || fieldTypeName(own.type) === type) return castColumn(own, type);
   const converted = convertColumn(own, setType);

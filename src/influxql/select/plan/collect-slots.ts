@@ -1,6 +1,6 @@
 /**
- * Collects the *slots* of a planned SELECT: the name and type of each value that it reads from
- * points.
+ * Collects the input columns (slots) of a planned SELECT: the name and type of each value that it
+ * reads from points.
  */
 import { compareKeys } from "../../../base/key.ts";
 import type { Expression } from "../../ast.ts";
@@ -9,7 +9,10 @@ import { anyExpression, childExpressions } from "../../walk.ts";
 import type { SelectPlan, ValueSlot } from "./plan.ts";
 import { castType } from "../compile/types.ts";
 
-/** Returns the slots that the selected columns and their function arguments read. */
+/**
+ * Returns the name and type of each field or tag that the selected columns and their function
+ * arguments read.
+ */
 export function selectedSlots(plan: SelectPlan): ValueSlot[] {
   const slots: ValueSlot[] = [];
   const visit = (expression: Expression): void => {
@@ -28,7 +31,10 @@ function add(slots: ValueSlot[], slot: ValueSlot): void {
   if (!slots.some(({ name, type }) => name === slot.name && type === slot.type)) slots.push(slot);
 }
 
-/** Returns the slots of the selected columns, followed by those of the condition. */
+/**
+ * Returns the name and type of each field or tag that a query reads: first for the selected
+ * columns, then for the WHERE condition.
+ */
 export function collectSlots(plan: SelectPlan): ValueSlot[] {
   const slots = selectedSlots(plan);
   const { condition } = plan.compiled;
@@ -37,7 +43,8 @@ export function collectSlots(plan: SelectPlan): ValueSlot[] {
 }
 
 /**
- * Adds the slots that a condition reads. Their type is "unknown" unless the condition casts them.
+ * Adds the fields and tags that a condition reads to `slots`. Their type is "unknown" unless the
+ * condition casts them.
  */
 export function addConditionSlots(slots: ValueSlot[], condition: Expression): void {
   anyExpression(condition, (part) => {
@@ -49,8 +56,8 @@ export function addConditionSlots(slots: ValueSlot[], condition: Expression): vo
 }
 
 /**
- * Returns the indexes of the slots that InfluxDB 1.x uses to order points with equal times. With
- * the plain columns sorted by name, these are the leading string and tag columns.
+ * Returns the indexes in `slots` of the columns that InfluxDB 1.x uses to order points with equal
+ * times. With the plain columns sorted by name, these are the leading string and tag columns.
  */
 export function tieBreakSlots(plan: SelectPlan, slots: readonly ValueSlot[]): number[] {
   const plain: ValueSlot[] = [];

@@ -31,7 +31,7 @@ import { TagTable } from "./tag-table.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { windowOf } from "../compile/windows.ts";
 
-/** The number of series processed between two pauses. */
+/** The number of series processed between two chances to yield to the event loop. */
 const SERIES_PER_STEP = 64;
 /** The default number of series above which stream objects are created lazily. */
 const FEW_SERIES = 10_000;
@@ -43,7 +43,8 @@ export interface PointStream {
   /** Whether the stream is concatenated with others instead of merged by time (see RowGroup). */
   readonly isUnordered: boolean;
   /**
-   * For the rows of a subquery, the slots that break time ties, or "streams" to use stream order.
+   * For the rows of a subquery, the indexes of the input columns that break time ties, or "streams"
+   * to use stream order.
    */
   readonly rowTies: readonly number[] | "streams" | undefined;
   /** The stored series that the stream reads. It is absent for the rows of a subquery. */
@@ -289,7 +290,10 @@ class Filters {
   }
 }
 
-/** Returns a function that finds the slot and type of a field that a condition references. */
+/**
+ * Returns a function that finds the input column index and type of a field that a condition
+ * references.
+ */
 export function fieldFinder(
   slots: readonly ValueSlot[],
   columns: SourceColumns,
@@ -309,7 +313,7 @@ interface FieldBinding extends SlotBinding {
   readonly fieldIds: readonly number[];
 }
 
-/** Maps a query's slots to the fields and tags of a measurement. */
+/** Maps a query's input columns (slots) to the fields and tags of a measurement. */
 export function bindMeasurement(
   { fields, columns }: { fields: readonly FieldInfo[]; columns: SourceColumns },
   slots: readonly ValueSlot[],

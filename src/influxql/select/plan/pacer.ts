@@ -5,10 +5,13 @@ import type { SelectContext } from "../../result.ts";
 /** The time for which a query may run before it yields to the event loop. */
 const SLICE_MS = 5;
 
-/** A potentially long computation, written as a generator that yields wherever it can be paused. */
+/**
+ * A potentially long computation, written as a generator that yields wherever its caller may let
+ * the event loop run.
+ */
 export type PausableWork<T> = Generator<undefined, T, undefined>;
 
-/** Runs the work to completion without pausing. */
+/** Runs the work to completion without yielding to the event loop. */
 export function runWithoutPausing<T>(work: PausableWork<T>): T {
   for (;;) {
     const step = work.next();
@@ -18,7 +21,7 @@ export function runWithoutPausing<T>(work: PausableWork<T>): T {
 
 export type PacingContext = Pick<SelectContext, "clock" | "pause" | "signal">;
 
-/** Creates the pacing context for background work, which has no client request. */
+/** Creates what a Pacer needs for background work, which has no client request to supply it. */
 export function createPacingContext(
   clock: Clock,
   signal: PacingContext["signal"] = new AbortController().signal,
@@ -41,7 +44,7 @@ export class Pacer<Context extends PacingContext = SelectContext> {
     return this.context.clock() - this.#since >= SLICE_MS;
   }
 
-  /** Runs the work to completion, pausing whenever a time slice is used up. */
+  /** Runs the work to completion, yielding to the event loop whenever a time slice is used up. */
   async run<T>(work: PausableWork<T>): Promise<T> {
     for (;;) {
       const step = work.next();

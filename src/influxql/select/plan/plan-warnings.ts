@@ -30,7 +30,8 @@ const timeConditions =
 
 function knows(input: SelectInput, name: string): boolean {
   if (input.columns.fields.has(name) || input.columns.tags.has(name)) return true;
-  // A column of a subquery has no type while there is no data for it.
+  // Look up a subquery's column by name alone, because it has no type while there is no data for
+  // it.
   if (input.kind === "rows") return input.source.columnNames.includes(name);
   return input.info.isKnownField?.(name) === true;
 }

@@ -1,7 +1,7 @@
 /**
  * Plans a SELECT against the stored data: finds sources, expands wildcards, and decides which names
- * are fields or tags, and their types. Each value that the SELECT reads from a point has a *slot*:
- * a name and a type.
+ * are fields or tags, and their types. Each value that the SELECT reads from a point is an *input
+ * column*, with a name and a type. A *slot* is an input column's place in their list.
  */
 import { compareKeys } from "../../../base/key.ts";
 import type { Call, Expression, Field, Reference, Source } from "../../ast.ts";

@@ -16,30 +16,47 @@ import type { MixedTypeColumn } from "./cast-column.ts";
 import { castColumn, combineVariantColumns, combineVariantSummaries } from "./cast-column.ts";
 import type { ValueSlot } from "./plan.ts";
 
-/** Maps a query's slots to the columns and tags of one input. */
+/**
+ * Says where each value that a query reads is found in one source: in a column of its batches, or
+ * in a tag. A *slot* is the value's index among the query's input columns.
+ */
 export interface SlotBinding {
   readonly slots: readonly ValueSlot[];
-  /** The index of each slot's column in a batch, or -1 if it has none. */
+  /**
+   * For each input column of the query, its index among a batch's columns, or -1 if it is not
+   * there.
+   */
   readonly places: readonly number[];
-  /** The tag name of each slot that reads a tag of the stream. */
+  /** The tag name of each input column that reads a tag, by the column's index. */
   readonly tagSlots: ReadonlyMap<number, string>;
-  /** Whether the points are rows of a subquery, which are kept even if no slot has a value. */
+  /**
+   * Whether the points are rows of a subquery, which are kept even if no input column has a value.
+   */
   readonly isRows: boolean;
-  /** The slots whose cast omits or changes values, which makes column summaries unusable. */
+  /**
+   * The indexes of the input columns whose cast omits or changes values, which makes column
+   * summaries unusable.
+   */
   readonly castSlots?: ReadonlySet<number>;
-  /** The slots whose field has several type variants. `places` refers to the first variant. */
+  /**
+   * The input columns whose field is stored with several types, by index. `places` refers to the
+   * first of those types.
+   */
   readonly mixedSlots?: ReadonlyMap<number, MixedTypeColumn>;
 }
 
 const absent = Symbol("absent");
 
-/** The source of a slot's values: a column, or a constant for all points. */
+/** The source of an input column's values: a column, or a constant for all points. */
 interface SlotReader {
   readonly column: Column | undefined;
   readonly constant: Value;
 }
 
-/** A batch of points that is accessed by slot. Each column is looked up and cast only once. */
+/**
+ * A batch of points that is accessed by `slot`, the index of one of the query's input columns. Each
+ * column is looked up and cast only once.
+ */
 export class Points {
   readonly startHour: number;
   readonly count: number;
@@ -70,7 +87,9 @@ export class Points {
     return this.binding.isRows;
   }
 
-  /** Returns the column of a field slot, or undefined if no point has the field. */
+  /**
+   * Returns the values of the field in input column `slot`, or undefined if no point has the field.
+   */
   column(slot: number): Column | undefined {
     const known = this.#columns[slot];
     if (known !== undefined) return known === absent ? undefined : known;
@@ -87,7 +106,9 @@ export class Points {
     return own && castColumn(own, this.binding.slots[slot]?.type ?? "unknown");
   }
 
-  /** Returns the summary of a slot's column if one is stored and remains valid after the cast. */
+  /**
+   * Returns the summary of input column `slot` if one is stored and remains valid after the cast.
+   */
   summary(slot: number): ColumnSummary | "absent" | undefined {
     const place = this.binding.places[slot] ?? -1;
     if (place === -1) return "absent";
@@ -97,7 +118,9 @@ export class Points {
     return this.binding.castSlots?.has(slot) === true && summary !== "absent" ? undefined : summary;
   }
 
-  /** Returns a point's value for a field or tag slot, or null if it has none. */
+  /**
+   * Returns a point's value for the field or tag in input column `slot`, or null if it has none.
+   */
   value(slot: number, row: number): Value {
     const { column, constant } = this.#readers[slot] ?? this.#makeReader(slot);
     if (column === undefined) return constant;
@@ -219,7 +242,10 @@ function pickFloats(values: Float64Array, rows: Uint32Array): Float64Array {
 
 const copyBindings = new WeakMap<SlotBinding, SlotBinding>();
 
-/** Returns the binding for copied batches, in which each column's index equals its slot. */
+/**
+ * Adapts a binding to batches of copied points, whose columns are already in the order of the
+ * query's input columns.
+ */
 export function bindingForCopies(binding: SlotBinding): SlotBinding {
   return getOrCreate(copyBindings, binding, () => {
     const { slots, places, tagSlots, isRows } = binding;

@@ -141,7 +141,7 @@ export interface FilterField {
   readonly type: ColumnType;
 }
 
-/** Returns the slot and type of a referenced field, taking its cast into account. */
+/** Returns the input column index and type of a referenced field, taking its cast into account. */
 type FindField = (reference: Reference) => FilterField;
 
 export function compileFilter(condition: Expression, fieldOf: FindField): PointFilter {

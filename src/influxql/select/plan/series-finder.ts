@@ -15,7 +15,7 @@ export interface FinderOptions {
   readonly isField: (name: string) => boolean;
 }
 
-/** The number of tag values processed between two pauses. */
+/** The number of tag values processed between two chances to yield to the event loop. */
 const VALUES_PER_STEP = 256;
 
 /** Returns the ids of the candidate series in ascending order. */
@@ -23,7 +23,10 @@ export function findSeries(condition: Expression | undefined, options: FinderOpt
   return runWithoutPausing(findSeriesInSteps(condition, options));
 }
 
-/** Works like findSeries(), but can be paused. */
+/**
+ * Like findSeries(), but as a generator, so that the caller can yield to the event loop between
+ * steps.
+ */
 export function* findSeriesInSteps(
   condition: Expression | undefined,
   options: FinderOptions,
@@ -109,7 +112,7 @@ function uniteAll(parts: readonly Uint32Array[]): Uint32Array {
     all.set(part, at);
     at += part.length;
   }
-  // A series has only one value per tag, so the parts contain no duplicates.
+  // Sort without deduplicating: a series has only one value per tag, so it is in only one list.
   return all.sort();
 }
 

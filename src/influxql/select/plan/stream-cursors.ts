@@ -8,13 +8,19 @@ import type { TimeBounds } from "../compile/time-bounds.ts";
 
 export interface CursorOptions {
   readonly bounds: TimeBounds;
-  /** A stored point is included only if it has a value in at least one of these slots. */
+  /**
+   * A stored point is included only if it has a value in at least one of the input columns with
+   * these indexes.
+   */
   readonly driving: readonly number[];
   /** An estimate of how many rows the caller needs. */
   readonly rowsWanted: number;
 }
 
-/** Cursors addressed by stream index. They also write each stream's current time to the heap. */
+/**
+ * Cursors addressed by stream index. They also write each stream's current time to the `StreamHeap`
+ * that orders the merge.
+ */
 export interface StreamCursors {
   /** Opens a stream at its first point. Returns false if it is empty. */
   open(place: number, stream: PointStream): boolean | Promise<boolean>;
@@ -27,7 +33,10 @@ export interface StreamCursors {
   valueOf(place: number, slot: number): Value;
 }
 
-/** Returns whether a point is included: it is a subquery row or has a value in a `driving` slot. */
+/**
+ * Returns whether a point counts for the query: it is a subquery row, or has a value in one of the
+ * input columns listed in `driving`.
+ */
 export function isPointIncluded(points: Points, row: number, driving: readonly number[]): boolean {
   if (points.isRows) return true;
   for (const slot of driving) {

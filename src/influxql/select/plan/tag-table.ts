@@ -9,20 +9,20 @@ import type { MemoryAccount } from "../../memory-account.ts";
 import type { Tags } from "../../select-data.ts";
 import type { PausableWork } from "./pacer.ts";
 
-/** The number of series processed between two pauses. */
+/** The number of series processed between two chances to yield to the event loop. */
 const MEMBERS_PER_STEP = 4096;
 /** The estimated memory usage of a string and its map entry, excluding its characters. */
 const TEXT_BYTES = 72;
 const NUMBER_BYTES = 4;
 
 export interface GroupedIndexes {
-  /** The member indexes, sorted by group and then in stream order. */
+  /** The series indexes, sorted by group and then in stream order. */
   readonly places: Uint32Array;
   /** The start of each group in `places`, followed by the end of the last group. */
   readonly starts: Uint32Array;
 }
 
-/** A dictionary-encoded column. Each member has its string's index plus 1, or 0 if it has none. */
+/** A dictionary-encoded column. Each series has its string's index plus 1, or 0 if it has none. */
 class TextColumn {
   numbers: Uint32Array;
   texts: string[] = [];
@@ -75,14 +75,14 @@ export class TagTable {
   #sorted: readonly (readonly [string, TextColumn])[] = [];
   #count = 0;
 
-  /** `capacity` is the maximum number of members. */
+  /** `capacity` is the maximum number of series. */
   constructor(capacity: number, memory: MemoryAccount) {
     this.#capacity = capacity;
     this.#memory = memory;
     this.#names = new TextColumn(capacity, memory);
   }
 
-  /** Adds a member; they are numbered from 0. */
+  /** Adds a series. Series are numbered from 0. */
   add(name: string, tags: Tags): void {
     const member = this.#count++;
     this.#names.set(member, name);
@@ -110,9 +110,9 @@ export class TagTable {
   }
 
   /**
-   * Groups the members by name and by the given tags, treating a missing tag as empty. Each group
-   * is in series key order if `isOrdered`, and otherwise in insertion order. No members may be
-   * added afterwards.
+   * Groups the series by name and by the given tags, treating a missing tag as empty. Each group is
+   * in series key order if `isOrdered`, and otherwise in insertion order. No series may be added
+   * afterwards.
    */
   *group(dimensions: readonly string[], isOrdered: boolean): PausableWork<GroupedIndexes> {
     yield* this.#names.rank();
@@ -141,7 +141,7 @@ export class TagTable {
   }
 
   /**
-   * Orders two members like compareTags(): by key and value in turn, with a prefix sorting first.
+   * Orders two series like compareTags(): by key and value in turn, with a prefix sorting first.
    */
   #compareTags(a: number, b: number): number {
     for (const [at, [, { numbers }]] of this.#sorted.entries()) {
@@ -149,7 +149,7 @@ export class TagTable {
       const two = numbers[b] ?? 0;
       if (one === two) continue;
       if (one !== 0 && two !== 0) return one - two;
-      // The member that lacks this key sorts later if it has a further tag, and earlier otherwise.
+      // The series that lacks this key sorts later if it has a further tag, and earlier otherwise.
       const lacking = one === 0 ? a : b;
       const hasMore = this.#sorted.slice(at + 1).some(([, other]) => other.numbers[lacking] !== 0);
       return (one === 0) === hasMore ? 1 : -1;

@@ -22,7 +22,7 @@ import { QueryError } from "../compile/query-error.ts";
 export interface PointSpan {
   readonly points: Points;
   readonly column: Column;
-  /** The span covers the rows from `from` to `to` (exclusive). */
+  /** The row indexes to aggregate, from `from` to `to` (exclusive). */
   readonly from: number;
   readonly to: number;
   readonly slot: number;
@@ -476,7 +476,7 @@ export class CollectAccumulator implements Accumulator {
   }
 }
 
-/** The number of values processed between two pauses. */
+/** The number of values processed between two chances to yield to the event loop. */
 const STEP = 16_384;
 
 function* inOrder(collected: CollectedPoints): PausableWork<CollectedPoints> {

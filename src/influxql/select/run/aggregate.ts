@@ -46,7 +46,7 @@ export interface AggregateSettings {
   readonly tagSlotsOf: (call: Call) => readonly number[] | undefined;
   /** Whether the only call is a selector, whose points keep their times if there are no windows. */
   readonly isSelector: boolean;
-  /** The slots that order points with equal times. */
+  /** The indexes of the input columns that order points with equal times. */
   readonly tieSlots: readonly number[];
   /** Aggregates a group on the shards. Returns undefined if this scan cannot be pushed down. */
   readonly foldOnShards?:
@@ -83,7 +83,7 @@ interface Transformation {
 
 type CallNode = WindowLeaf | PointLeaf | EdgeLeaf | Transformation;
 
-/** Number of results added to a series between two checks for a pause. */
+/** Number of results added to a series between two checks of whether to yield to the event loop. */
 const CELLS_PER_STEP = 1024;
 
 /** Computes the calls of a plan for one group at a time. */

@@ -22,7 +22,7 @@ export interface CallSeries {
 
 export const emptySeries: CallSeries = { times: [], values: [], points: [], rows: [] };
 
-/** The number of values processed between two pauses. */
+/** The number of values processed between two chances to yield to the event loop. */
 const STEP = 8192;
 
 /** Applies a point function to a series, skipping empty windows. */

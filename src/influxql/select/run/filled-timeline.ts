@@ -13,7 +13,9 @@ import {
 } from "./timeline.ts";
 import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
 
-/** The number of windows that are filled between two checks for a pause. */
+/**
+ * The number of windows that are filled between two checks of whether to yield to the event loop.
+ */
 const STEP = 1024;
 
 /**
@@ -78,7 +80,10 @@ export function filledLinearly(input: Timeline, type: ColumnType, scope: Timelin
   };
 }
 
-/** Restricts `line` to the windows that are at most one maximum gap after a value of `signs`. */
+/**
+ * Restricts the timeline `line` to the windows in which the series is active: those at most
+ * `scope.gapNs` after a value of the timeline `signs`.
+ */
 export function restrictToActiveWindows(
   line: Timeline,
   signs: Timeline,
@@ -99,7 +104,7 @@ export function restrictToActiveWindows(
 }
 
 interface Filling {
-  /** The values within the span, and the adjacent values outside it. */
+  /** The values within the requested time span, and the adjacent values outside it. */
   readonly values: readonly TimedValue[];
   readonly fill: (
     time: bigint,
@@ -133,7 +138,9 @@ async function valuesIn(input: Timeline, span: TimeWindow): Promise<TimedValue[]
   return values;
 }
 
-/** Returns the values of the span, preceded by the previous value if the first window is empty. */
+/**
+ * Returns the values of a time span, preceded by the previous value if the first window is empty.
+ */
 async function withBefore(
   input: Timeline,
   span: TimeWindow,
@@ -156,7 +163,7 @@ async function mayHaveSinceGap(
   });
 }
 
-/** Extends a span over the empty windows that follow it. */
+/** Extends a time span over the empty windows that follow it. */
 async function upToNext(
   input: Timeline,
   { start, end }: TimeWindow,

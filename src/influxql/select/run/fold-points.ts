@@ -13,7 +13,7 @@ import type { Pacer } from "../plan/pacer.ts";
 import type { Points } from "../plan/points.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
-/** An accumulator together with the slot from which it reads values. */
+/** An accumulator together with the index of the input column from which it reads values. */
 export interface SlotAccumulator {
   readonly slot: number;
   readonly accumulator: Accumulator;

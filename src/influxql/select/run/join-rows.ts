@@ -134,7 +134,8 @@ async function* asofRows(
     for (;;) {
       if (two.isEmpty) await two.fill();
       const next = two.next;
-      // In descending order, the first row that is not after `time` is kept for older rows.
+      // In descending order, the match is the first right row at or before `time`. Leave it unread,
+      // because older left rows may match it too.
       if (next === undefined || (isAscending ? timeOfRow(next) > time : timeOfRow(next) <= time)) {
         if (!isAscending) last = next;
         break;

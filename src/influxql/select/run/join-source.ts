@@ -40,7 +40,10 @@ export interface JoinSourceOptions {
 
 /** The number of rows that are collected into one batch. */
 const ROWS_PER_BATCH = 1024;
-/** The number of groups matched between two pauses, and the estimated memory per group. */
+/**
+ * The number of groups matched between two chances to yield to the event loop, and the estimated
+ * memory per group.
+ */
 const GROUPS_PER_STEP = 256;
 const MATCH_BYTES = 200;
 
@@ -175,7 +178,8 @@ export class MergeSource implements RowSource {
 }
 
 async function* noRows(): AsyncGenerator<readonly Row[]> {
-  // A side without the group has no rows.
+  // Yield nothing. This stands in for a side of the join that has no series with the requested
+  // tags.
 }
 
 /** The index of the matching group in each side's result, or undefined where a side has none. */

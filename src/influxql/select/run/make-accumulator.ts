@@ -35,7 +35,10 @@ export interface AccumulatorOptions {
    * Whether the selected points are needed, because the query returns their times or other columns.
    */
   readonly keepsPoints: boolean;
-  /** The slots of the tag arguments of top() or bottom(), or undefined if there are none. */
+  /**
+   * The input column indexes of the tag arguments of top() or bottom(), or undefined if there are
+   * none.
+   */
   readonly tagSlots: readonly number[] | undefined;
   readonly random: () => number;
   /** The maximum number of values that an accumulator may buffer, or 0 for no limit. */
@@ -159,7 +162,7 @@ function collect(
   });
 }
 
-/** The number of points whose tags are read between two pauses. */
+/** The number of points whose tags are read between two chances to yield to the event loop. */
 const TAGGED_PER_STEP = 2048;
 
 /** Returns the numeric argument at index `at`, or NaN if it is not a number. */

@@ -28,15 +28,18 @@ export interface RowBlock {
 const BLOCK_ROWS = 1024;
 /** The default maximum number of streams that are kept open at once. */
 const FEW_STREAMS = 10_000;
-/** The estimated memory of an open stream with its batch, and of a closed one without its page. */
+/**
+ * The estimated memory of an open stream with its batch, and of a closed one without its buffered
+ * points.
+ */
 const OPEN_BYTES = 10_000;
 const CLOSED_BYTES = 50;
 
 export interface MergeOptions extends CursorOptions {
   readonly pacer: Pacer;
   /**
-   * The string slots that order points with equal times. Remaining ties follow the heap's order. If
-   * undefined, the order of the streams decides.
+   * The indexes of the string columns that order points with equal times. Remaining ties follow the
+   * heap's order. If undefined, the order of the streams decides.
    */
   readonly tieSlots: readonly number[] | undefined;
   /** An estimate of how many rows the caller needs, which limits the size of the first block. */
@@ -60,7 +63,7 @@ async function* readSequentially(
   for (const stream of streams) yield* mergePoints([stream], options);
 }
 
-/** Calls `take` with the time and value of each point that has a value in `slot`. */
+/** Calls `take` with the time and value of each point that has a value in input column `slot`. */
 export async function readValues(
   streams: List<PointStream>,
   { slot, bounds, pacer }: Pick<MergeOptions, "bounds" | "pacer"> & { readonly slot: number },

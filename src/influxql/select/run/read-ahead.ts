@@ -7,7 +7,10 @@
  * has requested the same kind.
  */
 
-/** The numbers of cached kinds and of pages per kind. With the page size, they bound memory use. */
+/**
+ * How many kinds of read (such as different time ranges) are cached, and how many pages for each.
+ * With the page size, they bound memory use.
+ */
 const KINDS_MAX = 4;
 const PAGES_MAX = 3;
 
@@ -40,7 +43,7 @@ interface Reading<T> {
 
 export class ReadAhead<T> {
   readonly #all: ItemRange;
-  /** The state for each kind, from least to most recently used. */
+  /** The state for each kind of read (such as a time range), from least to most recently used. */
   readonly #readings = new Map<string, Reading<T>>();
 
   constructor(count: number) {

@@ -101,7 +101,8 @@ function leafOf(
   memory: MemoryAccount,
 ): SlotAccumulator {
   const [inner] = shared.call.args;
-  // count(distinct(v)) needs the same points as distinct(v).
+  // For a nested call, accumulate the inner one: count(distinct(v)) needs the same points as
+  // distinct(v).
   const accumulator = makeAccumulator(inner?.kind === "call" ? inner : shared.call, {
     ...shared,
     isAscending: request.buckets.bounds.isAscending,
@@ -124,8 +125,8 @@ interface Origin {
 }
 
 /**
- * Collects the locally selected points. They suffice, as the overall winners also win on their
- * shard.
+ * Collects the points that selectors such as top() chose on this shard. No others need to be sent,
+ * because a point that is chosen overall is also chosen on its own shard.
  */
 async function chosenOf(
   leaves: readonly SlotAccumulator[],

@@ -20,7 +20,7 @@ export interface RowState {
   row: number;
   /** The result of each call, in the order of the plan's calls. */
   values: Value[];
-  /** The last value of each slot, for fill(previous). */
+  /** The last value of each input column, for fill(previous). */
   before: Value[];
 }
 

@@ -149,8 +149,8 @@ export class SelectRun {
   }
 
   /**
-   * Yields the rows of a group in batches, with the time as the first column. A seamless SELECT
-   * yields only the rows within `wanted`.
+   * Yields the rows of a group in batches, with the time as the first column. A SELECT that is
+   * computed one time span at a time (seams.ts) yields only the rows within `wanted`.
    */
   async *rows(group: ResultGroup, wanted?: TimeBounds): AsyncGenerator<Rows> {
     const { memory, seamless } = this.#settings.context;
@@ -175,7 +175,8 @@ export class SelectRun {
   }
 
   /**
-   * For a seamless SELECT, returns the windows whose rows depend on the group's points in `span`.
+   * For a SELECT that is computed one time span at a time (seams.ts), returns the windows whose
+   * rows depend on the group's points in `span`.
    */
   async affectedWindows(group: ResultGroup, span: TimeWindow): Promise<TimeWindow> {
     const bounds = this.#within({ from: span.start, to: span.end - 1n });
@@ -281,7 +282,8 @@ export class SelectRun {
     const missing = plan.calls.map((call) =>
       missingValue(fill, inferExpressionType(call, plan.typeOfReference)),
     );
-    // The results of a seamless query have already been filled.
+    // Apply fill(previous) here, unless `#seamless` computed the results and so has already filled
+    // them.
     const keepsLast = fill?.mode === "previous" && this.#seamless === undefined;
     const places = series.map(() => 0);
     const { isAscending } = this.#bounds;
@@ -318,7 +320,8 @@ const CELL_BYTES = 60;
 const FEW_ROWS = 1000;
 
 /**
- * The growth factor and the maximum length of a trial range, in multiples of the windows needed.
+ * A query with LIMIT first tries a prefix of its time range. These are the factor by which the
+ * prefix grows, and its maximum length in multiples of the windows needed.
  */
 const TRY_GROWTH = 8n;
 const LONGEST_TRY = 512n;
@@ -343,7 +346,10 @@ function nextTime(
   return next;
 }
 
-/** The slots that select and order the points of a raw query. All groups share them. */
+/**
+ * The indexes of the input columns that select and order the points of a raw query. All groups
+ * share them.
+ */
 interface RawSlots {
   /** A point produces a row only if it has at least one of these fields. */
   readonly driving: readonly number[];
@@ -351,7 +357,7 @@ interface RawSlots {
 }
 
 function rawSlots(slots: readonly ValueSlot[], plan: SelectPlan): RawSlots {
-  // Exclude the condition's slots, which follow the selected slots.
+  // Exclude the input columns that only the WHERE condition reads, which come last.
   const selected = slots.slice(0, selectedSlots(plan).length);
   const driving = selected.flatMap((slot, index) =>
     slot.type === "tag" || slot.type === "unknown" ? [] : [index],

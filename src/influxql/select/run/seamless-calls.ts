@@ -31,7 +31,8 @@ import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
 import { transformTimeline } from "./transformed-timeline.ts";
 
 /**
- * The maximum number of cached aggregations. Most groups read the same spans and can reuse them.
+ * The maximum number of cached aggregations. Most groups read the same time spans and can reuse
+ * them.
  */
 const AGGREGATIONS_MAX = 64;
 
@@ -46,7 +47,7 @@ interface GroupReads {
   readonly group: ResultGroup;
   /** The requested time span. */
   readonly wanted: TimeWindow;
-  /** The cached results of the per-window aggregates, keyed by span. */
+  /** The cached results of the per-window aggregates, keyed by time span. */
   readonly windows: Map<string, Promise<readonly CallSeries[]>>;
 }
 
@@ -146,7 +147,7 @@ export class SeamlessCalls {
         }
       },
       mayHave: async (span) => {
-        // The requested span is read anyway, so an exact answer costs nothing extra.
+        // Answer exactly for the time span that the query requested, because it is read anyway.
         if (span === reads.wanted) return (await resultsIn(span)).times.length > 0;
         return this.#mayHavePoints(reads.group, span);
       },
@@ -169,7 +170,7 @@ export class SeamlessCalls {
 
   async #mayHavePoints(group: ResultGroup, span: TimeWindow): Promise<boolean> {
     if (span.start >= span.end) return false;
-    // Checking a subquery for points would cost as much as running it.
+    // Assume that a subquery has points, because checking would cost as much as running it.
     if (this.#settings.plan.inputs.some(({ kind }) => kind === "rows")) return true;
     return (await firstTimeOfAnyStream(group.streams, this.#boundsOf(span))) !== undefined;
   }

@@ -27,9 +27,9 @@ export interface TimedValue {
 }
 
 export interface Timeline {
-  /** Calls `take` with each value of a span in time order. */
+  /** Calls `take` with each value of a time span in time order. */
   read(span: TimeWindow, take: (value: TimedValue) => void): Promise<void>;
-  /** A cheap check that returns false only if the span certainly has no values. */
+  /** A cheap check that returns false only if the time span certainly has no values. */
   mayHave(span: TimeWindow): Promise<boolean>;
   /** Returns the windows whose values may change when points in `span` are written or removed. */
   reach(span: TimeWindow): Promise<TimeWindow>;
@@ -52,7 +52,8 @@ export interface NeighborSearch {
 }
 
 /**
- * Returns the last values before `edge`, oldest first. The search stops at a gap over the maximum.
+ * Returns the last values before `edge`, oldest first. The search stops at a gap longer than
+ * `gapNs`.
  */
 export async function valuesBefore(
   line: Timeline,
@@ -77,7 +78,7 @@ export async function valuesBefore(
   return found.flat();
 }
 
-/** Returns the first values at or after `edge`. The search stops at a gap over the maximum. */
+/** Returns the first values at or after `edge`. The search stops at a gap longer than `gapNs`. */
 export async function valuesAfter(
   line: Timeline,
   { edge, count }: NeighborSearch,
@@ -101,8 +102,8 @@ export async function valuesAfter(
 }
 
 /**
- * Wraps a timeline so that a short span and its adjacent windows are fetched in one read. With many
- * small series, the number of reads dominates the cost.
+ * Wraps a timeline so that a short time span and its adjacent windows are fetched in one read. With
+ * many small series, the number of reads dominates the cost.
  */
 export function cacheAroundSpan(line: Timeline, span: TimeWindow, scope: TimelineScope): Timeline {
   if (span.end - span.start > AROUND_WINDOWS_MAX * maxWindowLengthNs(scope.interval)) return line;

@@ -51,7 +51,8 @@ export function transformTimeline(
 }
 
 /**
- * Returns the span of all windows that start in the same restart period as the window at `time`.
+ * Returns the time span around `time` within which a function such as cumulative_sum() does not
+ * restart: all windows that start in the same period (see restartPeriodOf()).
  */
 function periodAt(time: bigint, scope: TimelineScope): TimeWindow {
   const { start, end } = windowOf(restartPeriodOf(scope.interval), time);

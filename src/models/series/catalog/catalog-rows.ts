@@ -33,7 +33,8 @@ export interface CatalogCounters {
   readonly policy: number;
   readonly measurement: number;
   /**
-   * Whether shard groups are recorded. The first write of a release that supports them sets this.
+   * Whether shard groups are recorded. The first write by a CronosDB version that supports them
+   * sets this.
    */
   readonly hasGroups?: boolean;
 }
@@ -48,7 +49,10 @@ export interface PolicyRow {
   readonly windowHours: number;
   /** The grace period during which a shortened policy still applies its previous duration. */
   readonly grace?: { readonly duration: string; readonly until: string };
-  /** The end of the newest removed window, in nanoseconds. Rows of older releases lack it. */
+  /**
+   * The end of the newest removed window, in nanoseconds. Rows written by older CronosDB versions
+   * lack it.
+   */
   readonly cutBefore?: string;
 }
 

@@ -296,8 +296,8 @@ export class Catalog implements DerivedState {
   }
 
   /**
-   * Creates shard groups for the existing windows, if this is the first write of a release that
-   * records shard groups.
+   * Creates shard groups for the existing windows, if this is the first write by a CronosDB version
+   * that records shard groups.
    */
   initializeShardGroups(tx: Transaction, windows: () => readonly WindowId[]): void {
     const bytes = this.#hasGroups ? undefined : tx.get(countersKey);
@@ -394,7 +394,8 @@ export class Catalog implements DerivedState {
     { field: { name }, type }: { readonly field: Field; readonly type: FieldType },
   ): void {
     const newest = measurement.field(name);
-    // An older variant cannot be reused, because newer variants take precedence over it.
+    // Create a new type variant of the field unless the newest has this type. An older one cannot
+    // be reused, because newer variants take precedence.
     const form = newest?.type === type ? newest : this.createField(tx, measurement, { name, type });
     if (form.isSet === true) return;
     const set: Field = { ...form, isSet: true };

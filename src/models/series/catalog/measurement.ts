@@ -25,7 +25,8 @@ export interface Field extends Description {
    */
   readonly isGrouped?: boolean;
   /**
-   * Whether the type was set explicitly. Older variants are then converted to this type on read.
+   * Whether the type was set explicitly. Values written with earlier types are then converted to
+   * this type on read.
    */
   readonly isSet?: boolean;
   /** Whether the field was dropped. A dropped field is hidden, and its id is not reused. */
@@ -54,9 +55,9 @@ export class Measurement {
   pending: PendingChange | undefined;
   #hasDropped = false;
   readonly #byId: Field[] = [];
-  /** The newest variant of each field, keyed by name. */
+  /** The newest type variant of each field, keyed by name. */
   readonly #byName = new Map<string, Field>();
-  /** The variants, newest first, of each field that has more than one. */
+  /** The type variants, newest first, of each field that has more than one. */
   readonly #variants = new Map<string, readonly Field[]>();
 
   constructor(place: { id: number; databaseId: number; name: string }, about: Description) {
@@ -71,7 +72,7 @@ export class Measurement {
     return this.#byId;
   }
 
-  /** Returns the newest variant of the named field. */
+  /** Returns the newest type variant of the named field. */
   field(name: string): Field | undefined {
     return this.#byName.get(name);
   }
@@ -82,7 +83,7 @@ export class Measurement {
     return this.#variants.get(name) ?? (only === undefined ? [] : [only]);
   }
 
-  /** The newest variant of each field, in creation order. */
+  /** The newest type variant of each field, in creation order. */
   get newestFields(): readonly Field[] {
     if (this.#variants.size === 0 && !this.#hasDropped) return this.#byId;
     return this.#byId.filter((field) => this.#byName.get(field.name) === field);

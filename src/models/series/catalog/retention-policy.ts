@@ -30,7 +30,8 @@ export interface RetentionPolicy extends RetentionWithGrace {
   readonly windowHours: number;
   /**
    * The end of the newest window that the policy has removed, in nanoseconds, or TIME_MIN if it has
-   * removed none. Policies from older releases lack this until they are altered or enforced.
+   * removed none. Policies from older CronosDB versions lack this until they are altered or
+   * enforced.
    */
   readonly cutBefore?: bigint;
 }

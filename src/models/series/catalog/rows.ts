@@ -16,9 +16,9 @@
  *   removal   "Sr"                                                               removal-note.ts
  *
  * A window is encoded as its start hour plus 2^31. `first` is the time offset of a block's first
- * point, and `span` is a size class for the time between its first and last points. To find all
- * blocks that overlap a time range, a reader starts each span class that class's maximum length
- * before the range.
+ * point, and `span` is its duration class, a size class for the time between its first and last
+ * points. To find all blocks that overlap a time range, a reader starts each duration class that
+ * class's maximum length before the range.
  */
 import { assert } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
@@ -55,10 +55,13 @@ const FIRST_AT = 15;
 const HEAD_AT = 22;
 const BLOCK_KEY_BYTES = 26;
 
-/** The maximum duration of a block in each span class: 16^span minutes, in nanoseconds. */
+/**
+ * Blocks are classified by the time that they cover. This is the maximum for each duration class:
+ * 16^span minutes, in nanoseconds.
+ */
 const spanLengths = [0, 1, 2, 3, 4].map((span) => 16 ** span * 60e9);
 
-/** A bit mask that selects every span class. */
+/** A bit mask that selects blocks of every duration class (see `spanLengths`). */
 export const allSpanClasses = 2 ** spanLengths.length - 1;
 
 /** A range of keys from `start` (inclusive) to `end` (exclusive). */
@@ -85,7 +88,10 @@ export function prefixKeyRange(prefix: Key): KeyRange {
   return { start: prefix, end: keyAfterPrefix(prefix) };
 }
 
-/** Identifies a chunk by its head, its log record and its position among that record's chunks. */
+/**
+ * Identifies a chunk (the row that stores one write) by the number of its in-memory head, its log
+ * record and its position among that record's chunks.
+ */
 export interface ChunkPosition {
   readonly head: number;
   readonly record: number;
@@ -96,7 +102,7 @@ export function chunkKey({ head, record, place }: ChunkPosition): Key {
   return chunkPrefix + keyU32(head) + keyU48(record) + keyU32(place);
 }
 
-/** Returns the key range of all chunks of a head. */
+/** Returns the key range of the stored writes (chunks) that belong to one in-memory head. */
 export function headChunksRange(head: number): KeyRange {
   return prefixKeyRange(chunkPrefix + keyU32(head));
 }
@@ -148,7 +154,8 @@ export function blockKeyInWindow(
 ): Key {
   const { seriesId, span, first, sequence } = block;
   const high = Math.floor(first / U32);
-  // This is a hot path. A single call avoids a concatenated string that V8 must flatten later.
+  // Build the bytes in one call on this hot path, because V8 would have to flatten a concatenated
+  // string later.
   const place = String.fromCharCode(
     seriesId >>> 24,
     (seriesId >>> 16) & 0xff,
@@ -201,7 +208,7 @@ export function windowBlocksRange(at: WindowId, fromSeries: number): KeyRange {
 
 /**
  * Returns the key ranges that may contain blocks of a series with points between `from` and `to`.
- * There is one range for each span class in the bit mask `spans`.
+ * There is one range for each class of block duration in the bit mask `spans`.
  */
 export function blockRangesBetween(
   at: WindowId & { readonly seriesId: number },

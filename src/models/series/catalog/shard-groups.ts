@@ -11,8 +11,8 @@
  *
  * A group is created with its first point and never changes. A policy whose shard duration was
  * altered thus has groups of several lengths, which never overlap. Legacy groups (`isOld`) cover
- * points from releases without shard groups. If a legacy group has no fields row for a measurement,
- * it contains all fields that those releases created.
+ * points from CronosDB versions without shard groups. If a legacy group has no fields row for a
+ * measurement, it contains all fields that those versions created.
  *
  * Writers cache the groups that they write into, and queries share a ShardGroupCache.
  */
@@ -55,8 +55,8 @@ interface GroupRow {
 }
 
 /**
- * Returns whether shard groups are recorded, which starts with the first write of a release that
- * supports them.
+ * Returns whether shard groups are recorded, which starts with the first write by a CronosDB
+ * version that supports them.
  */
 export function hasShardGroups(view: ReadView): boolean {
   const bytes = view.get(countersKey);
@@ -137,7 +137,9 @@ export class ShardGroupCache {
     this.#complete.set(id, { group, fields: fields.length });
   }
 
-  /** Returns true if the span is known to contain all fields, and false if that is unknown. */
+  /**
+   * Returns true if the time range is known to contain all fields, and false if that is unknown.
+   */
   hasAllFields({ id, fields }: Measurement, { policyIds, from, to }: Span): boolean {
     const known = this.#complete.get(id);
     if (known?.fields !== fields.length) return false;

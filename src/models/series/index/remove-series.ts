@@ -77,7 +77,8 @@ function* blocksWith(
     const end = tagsKey(measurementId, (ids[at] as number) + 1);
     const [row] = tx.range(tagsKey(measurementId, 0), end, { reverse: true, limit: 1 });
     const start = row?.[0] ?? end;
-    // Seeking each of many close ids would take far longer than skipping some rows.
+    // Scan consecutive rows if the ids are close together, because that is far faster than seeking
+    // each id.
     const limit = isDense ? Number.POSITIVE_INFINITY : 1;
     let next = at + 1;
     for (const [key, bytes] of tx.range(start, tagsKey(measurementId, last + 1), { limit })) {

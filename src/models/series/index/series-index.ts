@@ -177,7 +177,7 @@ export class SeriesIndex implements DerivedState {
   tagKeys(view: ReadView, measurementId: number): string[] {
     const keys: Tag[] = [];
     for (const { key } of tagsWithSegments(view, measurementId)) {
-      // All series that had the tag may have been deleted.
+      // Check that a series still has the tag, because all that had it may have been deleted.
       const isThere = key !== "" && this.#hasTag(view, measurementId, key);
       if (isThere) keys.push([key, ""]);
     }

@@ -55,7 +55,7 @@ export class SeriesLimits {
   /** Changes the limits for series that are created from now on. */
   changeMaxima(max: CardinalityLimits): void {
     this.#max = max;
-    // Values were counted only up to the old maximum.
+    // Discard the cached counts, because tag values were counted only up to the old maximum.
     this.clear();
   }
 
@@ -120,7 +120,7 @@ export class SeriesLimits {
     let count = this.#values.get(name);
     if (count === undefined) {
       count = 0;
-      // Counting can stop at the limit.
+      // Count the tag's values, but stop at the limit.
       const tag = this.#index.tagName(measurementId, key);
       for (const _ of this.#index.tagValues(view, measurementId, tag)) {
         if (++count >= this.#max.valuesPerTag) break;

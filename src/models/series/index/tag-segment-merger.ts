@@ -114,7 +114,8 @@ export class TagSegmentMerger {
         SEGMENTS_MERGED,
         ({ seriesCount }) => seriesCount,
       );
-      // The tag stays due, because this merge may yield enough larger segments for another.
+      // Leave the tag queued, because this merge may yield enough larger segments for another
+      // merge.
       if (segments.length > 0) return this.#begin(tx, prefix, segments);
       this.#due.delete(prefix);
     }
@@ -169,7 +170,7 @@ class Merge {
 
   /** Merges the next entries, and returns true when the merge is over. */
   step(tx: Transaction): boolean {
-    // The output row is missing if, for example, the measurement was dropped meanwhile.
+    // Abandon the merge if its output row is gone, for example because the measurement was dropped.
     if (tx.get(this.#writer.key) === undefined) return true;
     for (let cost = 0; cost < STEP_COST;) {
       const entry = this.#entries.first?.entry;

@@ -41,7 +41,7 @@ const DIGITS_SMALL = 9;
 
 /** Resolves uncached series keys without escapes for the fast parser. It may decline a key. */
 export interface SeriesKeyResolver {
-  /** Returns the cached shape of a measurement, whose name is a binary string. */
+  /** Returns the cached field layout of a measurement, whose name is a binary string. */
   shapeOf(source: LineSource, name: string): MeasurementShape | undefined;
   /**
    * Finds or creates the series whose tags start at `tagsStart`. Returns -1 to decline the line.
@@ -160,7 +160,8 @@ export class FastLineParser {
   }
 
   /**
-   * Returns the cached shape of the line's measurement, or undefined for comments and blank lines.
+   * Returns the cached field layout of the line's measurement, or undefined for comments and blank
+   * lines.
    */
   #shapeAt(source: LineSource, start: number, nameEnd: number): MeasurementShape | undefined {
     const first = this.#bytes[start] as number;
@@ -201,7 +202,8 @@ export class FastLineParser {
       const code = bytes[i] as number;
       if (code === byte.space && bytes[i - 1] !== byte.backslash) return i;
       if (code === byte.backslash) {
-        // The escaping rules of lines and keys disagree on whether a second backslash is an escape.
+        // Leave a double backslash to the full parser, because the escaping rules of lines and of
+        // series keys disagree on it.
         if (bytes[i + 1] === byte.backslash) return DECLINED;
         this.#isEscaped = true;
       } else if (code === byte.newline) return DECLINED;

@@ -98,11 +98,11 @@ export class LineWriter implements SeriesKeyResolver {
   #groups = 0;
   /** The number of times that a field was added to a shard group. */
   #fieldsAdded = 0;
-  /** The slice that is being parsed. */
+  /** The part of a request body that the current operation is parsing. */
   #slice: OpenSlice | undefined;
-  /** The start times, in seconds, of the shard groups that this slice created. */
+  /** The start times, in seconds, of the shard groups that the current readSlice() call created. */
   #newGroups = new Set<number>();
-  /** The shard groups that gained fields in this slice. */
+  /** The shard groups that gained fields in the current readSlice() call. */
   readonly #changed = new Map<GroupShape, Measurement>();
 
   constructor(options: LineWriterOptions) {
@@ -228,7 +228,8 @@ export class LineWriter implements SeriesKeyResolver {
     }
     for (const [place, field] of fields.entries()) {
       const slot = group.find(field.raw) ?? this.#addFieldToGroup(slice, { shape, group, field });
-      // An earlier field of the line may have the same name.
+      // Check the type again, because an earlier field of this line may have just created the same
+      // name with another type.
       if (!acceptsType(slot, field))
         return this.#typeConflictMessage(slice, { shape, group, field }, slot);
       group.order[place] = slot;
@@ -262,7 +263,8 @@ export class LineWriter implements SeriesKeyResolver {
       if (known === undefined) this.#newGroups.add(group.from);
       shape.add(new GroupShape(group, fieldIdsInGroup(tx, group, shape.measurement)));
       if (++this.#groups >= GROUPS_MAX) this.#generation = "";
-      // If the operation is undone, the cached group may no longer exist.
+      // Invalidate the caches if the operation is undone, because the shard group may then no
+      // longer exist.
       tx.onUndone(() => (this.#generation = ""));
     }
     return shape.current as GroupShape;
@@ -280,7 +282,8 @@ export class LineWriter implements SeriesKeyResolver {
     const place = `${input} on measurement "${measurement.name}"`;
     const name = fieldTypeName(type);
     const knownName = fieldTypeName(knownType);
-    // Mixing integers and floats is common, so it counts only as an ordinary type conflict.
+    // A type conflict in a new shard group can fail the whole write. Exempt conflicts between
+    // numeric types, because mixing integers and floats is common.
     const areNumbers = isNumberType(type) && isNumberType(knownType);
     const isSet = measurement.fields[known?.id ?? -1]?.isSet === true;
     if (!areNumbers && !isSet && this.#newGroups.has(group.group.from)) {
@@ -290,7 +293,10 @@ export class LineWriter implements SeriesKeyResolver {
     return `field type conflict: ${place} is type ${name}, already exists as type ${knownName}`;
   }
 
-  /** Returns the slot of a field in a shard group, adding the field to the group if necessary. */
+  /**
+   * Returns the parser's cache entry of a field in a shard group, adding the field to the group if
+   * necessary.
+   */
   #addFieldToGroup({ tx }: OpenSlice, { shape, group, field }: FieldInGroup): FieldSlot {
     const { measurement } = shape;
     const name = fromBinaryString(unescapeName(field.raw));
@@ -310,7 +316,7 @@ export class LineWriter implements SeriesKeyResolver {
     return group.remember(field.raw, form);
   }
 
-  /** Implements `SeriesKeyResolver`: returns the cached shape of a measurement. */
+  /** Implements `SeriesKeyResolver`: returns the cached field layout of a measurement. */
   shapeOf({ database }: LineSource, name: string): MeasurementShape | undefined {
     const measurement = this.#catalog.measurement(database, fromBinaryString(name));
     return measurement === undefined ? undefined : this.#shapes.get(measurement.id);
@@ -351,7 +357,8 @@ export class LineWriter implements SeriesKeyResolver {
     tags: readonly Tag[],
   ): number | string {
     const { pending } = measurement;
-    // During a tag value rename, the series that are being copied must not receive new points.
+    // While a tag value is being renamed, write to the series with the new value, because the old
+    // series are being copied and must not change.
     const wanted = pending?.kind === "rename value" ? withRenamedValue(tags, pending) : tags;
     const found = this.#index.lookUp(tx, measurement.id, wanted);
     if (typeof found === "number") return found;

@@ -67,7 +67,8 @@ export class MeasurementShape {
   /** The shard group of the most recent point, or undefined before the first point. */
   current: GroupShape | undefined;
   /**
-   * All groups seen, sorted by policy and time. Exported data visits every group for each series.
+   * All shard groups seen, sorted by policy and time. They are all kept because importing an export
+   * revisits every group for each series.
    */
   readonly #groups: GroupShape[] = [];
 

@@ -11,7 +11,8 @@ import { byte, endOfContent, endOfLine, scanLine, skipWhitespace } from "./line-
 export function normalizeLines(lines: Uint8Array): Buffer {
   const bytes = normalizeToUtf8(lines);
   const first = bytes.indexOf(byte.return);
-  // The parser also skips a carriage return at the very end.
+  // Leave the text unchanged if it has newlines, or no carriage return before its last byte. The
+  // parser skips a final one itself.
   if (first < 0 || first === bytes.length - 1 || bytes.includes(byte.newline)) return bytes;
   const plain = Buffer.from(bytes);
   for (let at = first; at >= 0; at = plain.indexOf(byte.return, at + 1)) plain[at] = byte.newline;

@@ -33,7 +33,8 @@ export function percentDecodeName(name: string): string {
 }
 
 function needsEncoding(measurement: string, tags: Tags): boolean {
-  // Such a measurement would be parsed as a comment, or lose its first character or a backslash.
+  // Percent-encode a measurement name that would otherwise be parsed as a comment, or lose its
+  // first character or a backslash.
   if (/^[#\t\ufeff]|\\["=]/.test(measurement)) return true;
   const isUnusual = ([name, value]: Tags[number]): boolean => {
     return unusual.test(name) || unusual.test(value);

@@ -10,7 +10,7 @@ const LINES_NOTED_MAX = 1000;
 
 export const beyondRetentionMessage = "points beyond retention policy";
 
-/** A rejected line. Its positions refer to the request body after plainLines(). */
+/** A rejected line. Its positions refer to the request body after normalizeLines(). */
 export interface RefusedLine {
   readonly start: number;
   readonly end: number;
@@ -20,7 +20,10 @@ export interface RefusedLine {
 export interface NewGroupTypeConflict {
   /** A message that names the field, its measurement and the conflicting types. */
   readonly detail: string;
-  /** The start times, in seconds, of the shard groups that the same slice created. */
+  /**
+   * The start times, in seconds, of the shard groups created by the operation in which the conflict
+   * occurred.
+   */
   readonly newGroups: ReadonlySet<number>;
 }
 

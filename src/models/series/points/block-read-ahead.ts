@@ -79,7 +79,8 @@ export class BlockReadAhead {
     this.#rows = rows;
     this.#next = 0;
     this.#used = 0;
-    // The last series may have more blocks than those that were read.
+    // Unless the read reached the end, treat its last series as not prefetched, because that series
+    // may have more blocks.
     this.#end = isLast || last === undefined ? Infinity : readBlockKey(last[0]).seriesId;
     if (!isDense && seriesId < this.#end) return true;
     this.#forget();

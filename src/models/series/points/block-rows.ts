@@ -84,7 +84,8 @@ export function firstBlock(
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): PointSource | undefined {
   let first: PointSource | undefined;
-  // Starting at 1 or later makes blockRangesBetween() return a separate range for each span class.
+  // Starting at 1 or later makes blockRangesBetween() return a separate range for each class of
+  // block duration.
   const from = Math.max(1, range.from);
   for (const { start, end } of blockRangesBetween(at, { ...range, from })) {
     for (const [key, bytes] of view.range(start, end)) {
@@ -107,7 +108,8 @@ export function latestBlockStart(
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): number | undefined {
   let last: number | undefined;
-  // Starting at 1 or later makes blockRangesBetween() return a separate range for each span class.
+  // Starting at 1 or later makes blockRangesBetween() return a separate range for each class of
+  // block duration.
   const from = Math.max(1, range.from);
   for (const { start, end } of blockRangesBetween(at, { ...range, from })) {
     for (const [key] of view.range(start, end, { reverse: true, limit: 1 })) {
@@ -192,8 +194,8 @@ export class BlockEdit {
   }
 
   /**
-   * Writes a head's deduplicated points of one series as blocks, beginning at row `start`. Writes
-   * at least one block, stops when the edit is full, and returns the first unwritten row.
+   * Writes the deduplicated in-memory points of one series as blocks, beginning at row `start`.
+   * Writes at least one block, stops when the edit is full, and returns the first unwritten row.
    */
   seal(seriesId: number, sealed: SourceWithColumns, start: number): number {
     if (start === 0) this.#updateNewestPoint(seriesId, sealed);
@@ -261,7 +263,8 @@ export class BlockEdit {
   }
 
   /**
-   * Writes a single row of a head as a block. Returns false if the caller must use seal() instead.
+   * Writes a single in-memory point as a block. Returns false if the caller must use seal()
+   * instead.
    */
   putPoint(seriesId: number, head: Head, row: number): boolean {
     if (this.#mayHaveNewest() && hasNewestPoint(this.#tx, this.#window, seriesId)) return false;
@@ -293,7 +296,10 @@ export class BlockEdit {
     this.#finish(0, false);
   }
 
-  /** Updates the statistics after sealing. `isLast` means the head has no more for this window. */
+  /**
+   * Updates the window's statistics after in-memory points were written as blocks. `isLast` means
+   * that their head has no more points for this window.
+   */
   finishSeal(isLast: boolean): void {
     this.#finish(isLast ? 1 : 0, true);
   }

@@ -89,7 +89,7 @@ export function encodePoint(head: Head, row: number): Uint8Array | undefined {
     const place = shape.indexOfField(id);
     const type = shape.typeAt(place);
     const value = head.value(head.valueOf(row, place));
-    // Unsafe integers are stored elsewhere, and are NaN here.
+    // Give up on non-numeric values and on NaN, which stands for an integer too large for a double.
     if (!isNumberType(type) || value !== value) return undefined;
     single[0] = value;
     const at = data.at;

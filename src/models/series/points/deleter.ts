@@ -40,7 +40,7 @@ export interface WindowDelete {
   /** The inclusive range of time offsets to delete. */
   readonly from: number;
   readonly to: number;
-  /** The sequence number of the last head whose points are affected. */
+  /** The sequence number of the last head (in-memory write buffer) whose points are affected. */
   readonly head: number;
   readonly where: DeleteCondition | undefined;
   /**

@@ -34,7 +34,7 @@ export interface DroppedPoints {
 
 export interface DropMarker extends DroppedPoints {
   readonly number: number;
-  /** The sequence number of the last head that the drop applies to. */
+  /** The sequence number of the last head (in-memory write buffer) that the drop applies to. */
   readonly head: number;
 }
 
@@ -67,7 +67,10 @@ export class DropMarkers implements DroppedPointsFilter {
     });
   }
 
-  /** The last head that any marker applies to, or 0 if there are no markers. */
+  /**
+   * The sequence number of the last head (in-memory write buffer) that any marker applies to, or 0
+   * if there are no markers.
+   */
   get lastHead(): number {
     return Math.max(0, ...Array.from(this.#all.values(), ({ head }) => head));
   }

@@ -239,9 +239,11 @@ export class Head {
   rowsOf(window: HeadWindow, seriesId: number, range: HeadRange): Int32Array {
     const { end, from = 0, to = Number.POSITIVE_INFINITY } = range;
     const newest = this.#newestBefore(window.series.get(seriesId), end);
-    // Once the walk reaches a row older than this, all earlier rows are before `from`.
+    // The time offset at which to stop going back through the series' rows: once a row is older,
+    // all rows written before it precede `from`.
     const past = from - window.lateness;
-    // Walk the chain only once: the rows of a series are far apart, so each step is a cache miss.
+    // Follow the links between rows only once: the rows of a series are far apart, so each step is
+    // a cache miss.
     const rows: number[] = [];
     for (let row = newest; row !== NO_ROW; row = this.#previousRow(row)) {
       const offset = this.offsetOf(row);

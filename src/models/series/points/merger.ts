@@ -25,7 +25,10 @@ const SERIES_PER_OPERATION = 256;
 /** The target size of the blocks merged at once. Blocks that start close together may exceed it. */
 const PART_POINTS = 16_384;
 const PART_BYTES = 1024 * 1024;
-/** Larger parts might not fit in an operation, so their blocks are left for readers to merge. */
+/**
+ * The maximum bytes of blocks merged at once. More might not fit in an operation, so such blocks
+ * are left for readers to merge.
+ */
 const PART_BYTES_MAX = 2560 * 1024;
 /** Blocks that do not overlap are merged only up to this size, so the result need not be split. */
 const GROUP_BYTES_MAX = BLOCK_BYTES_MAX / 2;
@@ -34,8 +37,8 @@ const FULL_POINTS = (BLOCK_POINTS_MAX * 3) / 4;
 /** If blocks average at most this many points, all rows are scanned instead of sought by series. */
 const SMALL_POINTS = 64;
 /**
- * The rows that such a scan reads per operation, and the rows per series at which it starts
- * seeking.
+ * The rows that a scan over small blocks reads per operation, and the rows per series at which it
+ * starts seeking.
  */
 const ROWS_PER_OPERATION = 2048;
 const ROWS_OF_SERIES = 256;
@@ -116,7 +119,8 @@ export class BlockMerger {
     seriesId: number,
   ): { readonly points: number; readonly hasMore: boolean } {
     const { dirtyFrom: from, dirtyTo: to } = this.#window.stats;
-    // Blocks that this merge has already written may be in any span class.
+    // Search all classes of block duration, because the blocks that this merge has already written
+    // may be in any of them.
     const range = { from, to, spans: allSpanClasses };
     const blocks = readBlocks(tx, { ...this.#window, seriesId }, range);
     let points = 0;

@@ -23,7 +23,8 @@ import { SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
 import { OFFSET_END } from "../catalog/series-time.ts";
 
 /**
- * A series with fewer points in a head gets no row, because its blocks are just as fast to read.
+ * The minimum number of points that a series needs in the in-memory head to get a newest-point row.
+ * With fewer, its blocks are just as fast to read.
  */
 export const NEWEST_POINTS_MIN = 4;
 

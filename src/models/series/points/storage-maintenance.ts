@@ -31,7 +31,8 @@ import type { StoredWindow } from "./window-stats.ts";
 /** The number of series whose blocks one operation removes. */
 const SERIES_PER_OPERATION = 256;
 /**
- * A window is merged after this many heads were sealed into it. The second value applies when idle.
+ * A window's blocks are merged after this many in-memory heads were written into it, or after
+ * `MERGE_SEALS_IDLE` when writes are idle.
  */
 const MERGE_SEALS = 8;
 const MERGE_SEALS_IDLE = 2;
@@ -119,8 +120,9 @@ export class StorageMaintenance {
   }
 
   /**
-   * Repeats an operation of another model until it returns false or fails. Such operations do not
-   * modify blocks, so they bypass the job queue, where a large merge could delay them for minutes.
+   * Repeats an operation of another component, such as the series index, until it returns false or
+   * fails. Such operations do not modify blocks, so they bypass the job queue, where a large merge
+   * could delay them for minutes.
    */
   async work(operation: (tx: Transaction) => boolean): Promise<void> {
     const repeat = async (): Promise<void> => {
@@ -198,7 +200,8 @@ export class StorageMaintenance {
 
   async #seal(head: Head): Promise<void> {
     const { heads, drops, shard } = this.#options;
-    // A frozen head accepts no writes, so all of it is durable once this empty operation is.
+    // Run an empty operation as a barrier. A frozen head accepts no writes, so all its points are
+    // durable once that operation is.
     await this.step(() => undefined);
     await this.#allDurable();
     const sealer = new HeadSealer(head, shard.tip, drops);

@@ -43,7 +43,10 @@ import type { SeriesPresenceQuery } from "./window-series.ts";
 
 /** The maximum number of points in one batch. */
 export const BATCH_ROWS_MAX = 100_000;
-/** The size at which a head is frozen. A few frozen heads may be in memory at the same time. */
+/**
+ * The size at which a head (in-memory write buffer) stops accepting writes and is frozen. A few
+ * frozen heads may be in memory at the same time.
+ */
 const HEAD_BYTES_MAX = 64 * 1024 * 1024;
 const OFFSET_END_BIG = BigInt(OFFSET_END);
 
@@ -67,7 +70,7 @@ export interface SeriesStorageOptions {
   readonly clock: Clock;
   /** Called when background work fails. The work is retried later. */
   readonly onError: (error: unknown) => void;
-  /** The size in bytes at which a head is frozen and sealed. */
+  /** The size in bytes at which the in-memory write buffer is converted to blocks. */
   readonly headBytesMax?: number;
 }
 
@@ -206,7 +209,7 @@ export class SeriesStorage implements DerivedState {
     return windows.sort((a, b) => a.policyId - b.policyId || a.startHour - b.startHour);
   }
 
-  /** The memory usage and number of the points that are not sealed yet. */
+  /** The memory usage and number of the points that are not yet written as blocks. */
   get headStats(): { readonly bytes: number; readonly points: number } {
     let bytes = 0;
     let points = 0;
@@ -217,7 +220,7 @@ export class SeriesStorage implements DerivedState {
     return { bytes, points };
   }
 
-  /** Seals everything that is durable now. */
+  /** Writes all in-memory points that are durable now as blocks. */
   async seal(): Promise<void> {
     this.#heads.freeze();
     await this.#background.seal();
@@ -262,8 +265,8 @@ export class SeriesStorage implements DerivedState {
   }
 
   /**
-   * Repeats an operation of another model in the background, and resolves when the operation
-   * returns false or fails.
+   * Repeats an operation of another component, such as the series index, in the background, and
+   * resolves when the operation returns false or fails.
    */
   work(operation: (tx: Transaction) => boolean): Promise<void> {
     return this.#background.work(operation);

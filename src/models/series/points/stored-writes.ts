@@ -26,7 +26,8 @@ export function readNextStoredWrite(view: ReadView, after: number): StoredWrite 
   if (start === undefined) return undefined;
   const { record } = readChunkKey(start);
   const batches: WriteBatch[] = [];
-  // A record has chunks in two heads when the first of them was full.
+  // Scan past the end of this head's chunks: if the head filled up, the same log record continues
+  // in the next head.
   for (const [key, bytes] of view.range(start, prefixKeyRange(chunkPrefix).end)) {
     if (readChunkKey(key).record !== record) break;
     batches.push(decodeChunk(bytes));

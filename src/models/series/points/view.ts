@@ -30,7 +30,7 @@ interface HeadPart {
 /** The blocks and heads that hold the points of one window of a policy. */
 interface WindowParts {
   readonly startHour: number;
-  /** The bit mask of the span classes of the window's blocks, or 0 if it has no blocks. */
+  /** The bit mask of the duration classes of the window's blocks, or 0 if it has no blocks. */
   readonly spans: number;
   /** Whether the window may have newest-point rows. */
   readonly hasNewest: boolean;
@@ -51,7 +51,7 @@ export interface ReadCostRequest {
 export interface ReadCost {
   /** The number of windows that have points of the series. */
   readonly windows: number;
-  /** The number of values that are in heads rather than in blocks. */
+  /** The number of values that are in memory rather than in blocks. */
   readonly cachedValues: number;
   /** The number of windows that have blocks of the series. */
   readonly sealedWindows: number;
@@ -114,7 +114,8 @@ export class StorageView implements SeriesView {
         yield* scanSources([...near.map(({ source }) => source), ...heads], part);
         continue;
       }
-      // A query for only the first or last points should not have to read all blocks.
+      // If the query needs only a few points, start with that end of the range, to avoid reading
+      // all blocks.
       const end = range.takesFew === true ? this.#endOf(series, window, part) : undefined;
       if (end !== undefined) {
         yield* scanSources(end.sources, { ...part, from: end.from, to: end.to });
@@ -210,7 +211,7 @@ export class StorageView implements SeriesView {
     const at = { policyId, startHour, seriesId };
     const known = hasNewest ? readNewestPoint(this.#snapshot, at, seriesId) : undefined;
     if (known !== undefined && known.lastOffset <= range.to) {
-      // No block has a later point than the newest-point row.
+      // Skip the blocks, because none has a later point than the newest-point row.
       from = Math.max(from, known.lastOffset);
       const last = headSources(window, seriesId, { from, to: range.to });
       const sources = known.lastOffset === from ? [known, ...last] : last;

@@ -5,10 +5,10 @@
  *   value   format u8 (1), points, blocks, bytes, spans, seals, dirty from, dirty to, newest;
  *           numbers as in series-bytes.ts
  *
- * A point that is in several overlapping blocks is counted in each. `spans` has a bit for each span
- * class that the window's blocks have ever used. `seals` counts the heads sealed into the window
- * since its last merge. The dirty offsets cover the points of those heads, and are 1 and 0 if there
- * are none. `newest` is 1 if the window may have newest-point rows.
+ * A point that is in several overlapping blocks is counted in each. `spans` has a bit for each
+ * duration class that the window's blocks have ever used. `seals` counts the heads sealed into the
+ * window since its last merge. The dirty offsets cover the points of those heads, and are 1 and 0
+ * if there are none. `newest` is 1 if the window may have newest-point rows.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
