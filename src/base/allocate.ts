@@ -6,7 +6,10 @@
 import { bufferView } from "./buffer-view.ts";
 
 const SLAB_BYTES = 64 * 1024;
-/** A buffer keeps its whole slab alive, so small ones stay in Node's smaller pool. */
+/**
+ * The smallest buffer that is cut from a slab. Smaller ones use Node's pool, because a buffer keeps
+ * its whole slab alive.
+ */
 const CUT_BYTES_MIN = 1024;
 const CUT_BYTES_MAX = SLAB_BYTES / 4;
 

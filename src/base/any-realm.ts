@@ -15,7 +15,7 @@ export function isError(value: unknown): value is Error {
 /** Returns whether `value` is a Uint8Array or Buffer from any realm. */
 export function isBytes(value: unknown): value is Uint8Array {
   if (value instanceof Uint8Array) return true;
-  // The tag comes from the array's internal type, so no other kind of view matches by accident.
+  // Check Symbol.toStringTag, which reflects the array's internal type in every realm.
   return ArrayBuffer.isView(value) && Reflect.get(value, Symbol.toStringTag) === "Uint8Array";
 }
 

@@ -6,7 +6,7 @@ export class Heap<T> {
   readonly #items: T[] = [];
   readonly #isBefore: (a: T, b: T) => boolean;
 
-  /** `isBefore` is a strict order. */
+  /** `isBefore(a, b)` returns whether `a` sorts before `b`. It must be false for equal items. */
   constructor(isBefore: (a: T, b: T) => boolean) {
     this.#isBefore = isBefore;
   }

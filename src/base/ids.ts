@@ -7,7 +7,9 @@ import { assert } from "./assert.ts";
 declare const tag: unique symbol;
 type Brand<T, Name extends string> = T & { readonly [tag]: Name };
 
-/** Dense position of a record in its shard's log; the first record has index 1, 0 means "none". */
+/**
+ * The position of a record in its shard's log. Indexes start at 1 and have no gaps; 0 means "none".
+ */
 export type LogIndex = Brand<number, "LogIndex">;
 /** The leader's term number, which is stored in every record and never decreases. */
 export type Epoch = Brand<number, "Epoch">;

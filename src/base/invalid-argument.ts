@@ -53,7 +53,7 @@ export function abbreviate(value: unknown): string {
 function formatValue(value: unknown): string {
   if (typeof value === "bigint") return `${value}n`;
   if (typeof value === "function") return "(a function)";
-  // NaN and Infinity are null in JSON.
+  // Format numbers with String(), because JSON would print NaN and Infinity as null.
   if (typeof value === "number") return String(value);
   if (ArrayBuffer.isView(value)) return `(${value.byteLength} bytes)`;
   try {

@@ -12,7 +12,7 @@ const secretNames: ReadonlySet<string> = new Set([
   "api_key",
   "apikey",
   "p",
-  // Bound query parameters may include the password of a CREATE USER statement.
+  // Redact bound query parameters, which may include the password of a CREATE USER statement.
   "params",
   "password",
   "token",

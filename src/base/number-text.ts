@@ -18,7 +18,8 @@ export function formatPlainDecimal(value: number | bigint): string {
   if (exponent === undefined) return text;
   const digits = first + others;
   const places = Number(exponent);
-  // JavaScript uses an exponent only for very large integers and for fractions close to zero.
+  // Expand the exponent by padding with zeros. That suffices, because JavaScript uses an exponent
+  // only for very large integers and for fractions close to zero.
   if (places > 0) return sign + digits.padEnd(places + 1, "0");
   return `${sign}0.${"0".repeat(-places - 1)}${digits}`;
 }

@@ -6,7 +6,7 @@
  *   not run   It was refused before it changed anything.            It may be sent again.
  *   moved     It was not run, because its data has a new owner.     Route it again.
  *   unknown   The reply was lost.                                   Repeat only a read, or a write
- *                                                                   with a receipt.
+ *                                                                   that is deduplicated.
  *
  * The outcome is in the error's details. Their names are part of the protocol between nodes.
  */
@@ -51,7 +51,7 @@ export function partlyAppliedError(error: unknown): unknown {
     return error;
   if (error.kind !== "retry" && error.kind !== "closed" && error.code !== "TOO_LARGE") return error;
   const prefix = "The request was applied only in part";
-  // Replace a refusal's message, which would wrongly claim that nothing was done.
+  // If the error says that the call was not run, replace its message, because part of the call ran.
   const isRefusal = wasNotRun(error);
   const reason = isRefusal ? "a shard became unavailable" : error.message;
   const details = { ...(!isRefusal && error.details), isPartlyApplied: true };

@@ -14,7 +14,7 @@ export function isPermanentError(error: unknown): boolean {
   try {
     return error instanceof PermanentError || (isError(error) && error.name === "PermanentError");
   } catch {
-    // Handlers can throw anything, even a revoked proxy.
+    // A value that throws when inspected, such as a revoked proxy, is not a PermanentError.
     return false;
   }
 }

@@ -67,7 +67,8 @@ function withCauses(thrown: unknown): unknown[] {
 
 function causeOf(error: unknown): unknown {
   if (!isError(error)) return undefined;
-  // A connection to a name with several addresses fails with an AggregateError without a message.
+  // Fall back to the first error of an AggregateError. Node throws one without a message when it
+  // cannot connect to any address of a host.
   const others: unknown = Reflect.get(error, "errors");
   return error.cause ?? (Array.isArray(others) ? others[0] : undefined);
 }

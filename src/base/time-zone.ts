@@ -62,14 +62,14 @@ export function localTimeToInstant(zone: TimeZone, local: number): number {
 }
 
 /**
- * The length of a cached span. A span contains at most one offset change, because the closest
- * changes (Recife in 2000) are a week apart.
+ * Offsets are cached per time span of this length. A span contains at most one offset change,
+ * because the closest changes (Recife in 2000) are a week apart.
  */
 const SPAN_MS = 6 * DAY_MS;
-/** The maximum number of cached spans per zone, which covers about 200 years. */
+/** The maximum number of cached time spans per zone, which covers about 200 years. */
 const SPANS_MAX = 12_000;
 
-/** The offset is `before` until `change`, and then `after`. */
+/** A zone's UTC offset during one time span: `before` until the time `change`, and then `after`. */
 interface Span {
   readonly before: number;
   readonly after: number;
@@ -94,8 +94,8 @@ class IntlZone implements NamedZone {
   }
 
   /**
-   * Computes and caches a span, finding its offset change by bisection. Changes occur at whole
-   * seconds.
+   * Computes and caches the offsets of a time span, finding the change by bisection. Changes occur
+   * at whole seconds.
    */
   #addSpan(number: number): Span {
     let low = number * SPAN_MS;

@@ -8,7 +8,7 @@ import { CronosError } from "./errors.ts";
  * Throws INVALID_ARGUMENT if `text` has a lone surrogate. `what` labels the value in the message.
  */
 export function checkWellFormed(what: string, text: unknown): void {
-  // Values of another type are rejected by the type checks.
+  // Ignore non-strings, which separate type checks reject.
   if (typeof text !== "string" || text.isWellFormed()) return;
   const place = text.search(/\p{Surrogate}/u) + 1;
   throw new CronosError(

@@ -1,7 +1,7 @@
 /**
- * Counts the work of this thread, so that long computations can pause without reading a clock. A
- * unit is one simple operation, such as comparing or decoding a value: roughly 50 ns. Only the
- * difference between two readings has a meaning.
+ * Counts the work of this thread, so that long computations can decide when to yield without
+ * reading a clock. A unit is one simple operation, such as comparing or decoding a value: roughly
+ * 50 ns. Only the difference between two readings has a meaning.
  */
 export const workMeter = { done: 0 };
 
@@ -12,7 +12,7 @@ export function countWork(units: number): void {
   workMeter.done += units;
 }
 
-/** Counts one pass over text or bytes. */
+/** Adds the cost of copying or searching `length` characters or bytes to the work counter. */
 export function countWorkForBytes(length: number): void {
   workMeter.done += 1 + length / BYTES_PER_UNIT;
 }
