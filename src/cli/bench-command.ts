@@ -86,7 +86,7 @@ function shardsCommand(): Command {
 async function benchShards(flags: ShardsFlags): Promise<number> {
   const { compareShards, formatShardComparison: shownComparison } =
     await import("./bench/compare-shards.ts");
-  // Calling process.exit() runs the exit handlers, which stop the servers and remove their data.
+  // On a signal, call process.exit(), whose handlers stop the servers and remove their data.
   const exit = (): never => process.exit(exitCodes.fault);
   process.on("SIGINT", exit).on("SIGTERM", exit);
   try {

@@ -60,8 +60,8 @@ export function cacheDirectory(environment: NodeJS.ProcessEnv): string | undefin
   const { NODE_DISABLE_COMPILE_CACHE: isOff, XDG_CACHE_HOME: chosen = "", HOME = "" } = environment;
   if (isOff !== undefined) return undefined;
   if (isAbsolute(chosen)) return join(chosen, "cronosdb");
-  // ~/.cache is never created: a service's home is often its data directory, which a restore needs
-  // to be empty.
+  // Use ~/.cache only if it exists. A service's home is often its data directory, which must stay
+  // empty for a restore.
   const usual = join(HOME, ".cache");
   const isUsable = isAbsolute(usual) && tryOrUndefined(() => isPrivate(statSync(usual)));
   if (isUsable) return join(usual, "cronosdb");
@@ -71,7 +71,8 @@ export function cacheDirectory(environment: NodeJS.ProcessEnv): string | undefin
 /** Runs the script at `path`, which must be ASCII, and returns its exports. */
 export function loadScript(path: string, { directory, variant }: CacheOptions): LoadedScript {
   const require = createRequire(path);
-  // Node applies source maps only to modules that it loads itself.
+  // Bypass the cache if source maps are on, because Node applies them only to modules that it
+  // loads.
   if (directory === undefined || process.sourceMapsEnabled) {
     return { exports: require(path), isFromCache: false, saveCache: () => {} };
   }
@@ -103,7 +104,8 @@ class CacheFile {
   constructor(directory: string, script: string, variant: string) {
     const { size, mtimeMs, ctimeMs } = statSync(script);
     this.#stamp = sha256([size, mtimeMs, ctimeMs]);
-    // Node options change V8's flags, and a cache is valid for only one set of flags.
+    // Hash Node's options into the file name, because a cache is valid for only one set of V8
+    // flags.
     const options = [process.execArgv, process.env["NODE_OPTIONS"]];
     const name = sha256([script, process.version, process.arch, options]).toString("hex", 0, 12);
     this.#path = join(directory, `${variant}-${name}`);

@@ -11,9 +11,12 @@ import type { PerformanceEntry } from "node:perf_hooks";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
 const GROWTH_BYTES = 96 * 1024 * 1024;
-/** Keeps the cost of collections in proportion to allocations when the heap is large. */
+/**
+ * The minimum heap growth between collections, which keeps their cost in proportion to allocations
+ * when the heap is large.
+ */
 const PERCENT_MIN = 50;
-/** The percentage is capped because the heap may be much larger by the time V8 applies it. */
+/** The maximum heap growth. The heap may be much larger by the time V8 applies the percentage. */
 const PERCENT_MAX = 150;
 
 function growthPercent(heapBytes: number): number {

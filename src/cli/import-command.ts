@@ -60,7 +60,8 @@ function redisCommand(): Command {
     .option("--resp <host:port>", "The server's RESP address; default: port 5484 on its host")
     .action(async (source: string, given: RedisTransferFlags) => {
       const { importRedis } = await import("./transfer/import-redis.ts");
-      // If only --resp is given, the default HTTP address may belong to a different server.
+      // Do not look up quotas if only --resp is given, because the default HTTP address may belong
+      // to a different server.
       const isKnown = given.resp === undefined || (given.server ?? process.env["CRONOS_URL"]);
       const own = { data: "keys", name: given.namespace ?? "global" } as const;
       const scope = isKnown ? own : undefined;

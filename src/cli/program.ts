@@ -23,7 +23,7 @@ import type { CommandHost } from "./shell-command.ts";
 
 /** Runs the command line; the exit status is set when it resolves. */
 export async function runProgram(version: string, launch: LaunchOptions): Promise<void> {
-  // A reader that closes the pipe early, such as `head`, is not an error.
+  // Ignore EPIPE, which only means that a reader such as `head` has closed the pipe early.
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code === "EPIPE") return;
     process.stderr.write(`cronosdb: Cannot write to standard output: ${error.message}\n`);
@@ -39,7 +39,8 @@ export async function runProgram(version: string, launch: LaunchOptions): Promis
     await program.parseAsync(args.length === 0 ? ["serve"] : args, { from: "user" });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    // Help and version are not errors; the text of an error has already been written.
+    // Only set the exit status, because Commander has printed its message. It also throws for
+    // --help and --version, with exit code 0.
     process.exitCode = error.exitCode === 0 ? exitCodes.ok : exitCodes.settings;
   }
 }

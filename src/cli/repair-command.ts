@@ -21,7 +21,7 @@ export function repairCommand(): Command {
     });
 }
 
-/** Without `acceptLoss`, repairs that lose data are only reported. */
+/** Repairs a data directory. Without `acceptLoss`, repairs that lose data are only reported. */
 export async function repairDirectory(dataDir: string, acceptLoss: boolean): Promise<RepairReport> {
   const [{ repairData }, node, { realRepairParts: realParts }] = await Promise.all([
     import("./repair/repair-data.ts"),
@@ -36,7 +36,7 @@ export async function repairDirectory(dataDir: string, acceptLoss: boolean): Pro
 async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {
   try {
     const report = await repairDirectory(dataDir, acceptLoss);
-    // This is printed first, because a damaged shard can make the next step fail.
+    // Print the report now, because a damaged shard can make the repair of duplicate ids fail.
     let lines = print(report, acceptLoss);
     if (report.lost.length > 0 && !acceptLoss) return exitCodes.fault;
     const { repairDuplicateIds } = await import("./repair/repair-duplicate-ids.ts");

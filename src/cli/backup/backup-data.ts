@@ -24,7 +24,10 @@ import type { RestoreParts } from "../../engine/backup/restore-backup.ts";
 
 export interface BackupParts extends RestoreParts {
   readonly clock: Clock;
-  /** Copies the newest commit of the base tree; resolves with its applied index. */
+  /**
+   * Copies the newest commit of the base tree. Resolves with the index of the last log record in
+   * it.
+   */
   readonly copyTree: (from: string, to: string) => Promise<number>;
 }
 
@@ -53,7 +56,8 @@ export async function backupDataDirectory(
     await finishCopy(disk, to);
     return last;
   } catch (error) {
-    // The directory was empty before. If emptying it fails too, the first error matters more.
+    // Remove the partial backup; the target was empty before. Ignore a cleanup error, so that the
+    // original error is reported.
     await parts.empty?.(to).catch(() => {});
     throw error;
   }

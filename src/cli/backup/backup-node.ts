@@ -22,7 +22,7 @@ export async function backupNode(
 ): Promise<number> {
   const before = await readShutdownPosition(disk, dataDir);
   const applied = await copyRows();
-  // The node may have been started meanwhile.
+  // Read the shutdown position again, to detect a node that was started during the copy.
   const stopped = await readShutdownPosition(disk, dataDir);
   const { position } = stopped;
   if (applied !== position.index || before.position.index !== applied)

@@ -17,7 +17,7 @@ import { saveToFile, saveToStream } from "./save-backup.ts";
 import { restoreBackup } from "../../engine/backup/restore-backup.ts";
 import { listNonMetaShards, isShardedNode } from "../../engine/layout/directories.ts";
 
-/** Copies a data directory; resolves with the last record in the copy. */
+/** Copies a data directory. Resolves with the index of the last log record that was copied. */
 export async function backupToDirectory(dataDir: string, to: string): Promise<number> {
   const parts = {
     disk: new RealDisk(),

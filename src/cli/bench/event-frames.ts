@@ -31,7 +31,7 @@ export class EventFrames {
 
   constructor(options: EventFramesOptions) {
     const event = encodeEvent(options);
-    // The events are field 1 in all three request types.
+    // Encode the event as field 1, which holds the events in all three publish request types.
     const field = encodeBytesField(1, event);
     this.bytes = frameGrpcMessage(Buffer.concat(new Array<Buffer>(options.count).fill(field)));
     this.#count = options.count;

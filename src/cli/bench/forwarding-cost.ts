@@ -33,7 +33,9 @@ export type ForwardingCost = Readonly<Record<"SET" | "GET", CommandCpuCost | nul
 
 type Clients = Readonly<Record<keyof CommandCpuCost | "observer", readonly RespLink[]>>;
 
-/** Measures the forwarding cost. The server must have two shards and no move in progress. */
+/**
+ * Measures the forwarding cost. The server must have two shards and no hash slot move in progress.
+ */
 export async function measureForwardingCost(
   server: BenchServerAddresses,
   timing: BenchTiming,

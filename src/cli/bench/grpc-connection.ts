@@ -43,7 +43,7 @@ export class GrpcConnection {
       });
       session.once("connect", () => {
         session.setLocalWindowSize(receiveWindowBytes);
-        // Later errors are reported to each call.
+        // Ignore later session errors here, because each call receives them too.
         session.on("error", () => undefined);
         resolve(new GrpcConnection(session));
       });

@@ -105,7 +105,7 @@ class WindowedStream {
     void this.#fill();
   }
 
-  /** Sends all idle messages in one write. */
+  /** Refills the window of messages in flight, sending the new messages in one write. */
   async #fill(): Promise<void> {
     const { tally, options } = this.#job;
     const outgoing: Buffer[] = [];

@@ -1,5 +1,6 @@
 /**
- * Finds the shard that owns each slot of a benchmarked server, and waits for slot moves to finish.
+ * Finds the shard that owns each hash slot of a benchmarked server, and waits for slot moves to
+ * finish.
  */
 import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -11,7 +12,10 @@ import { RespLink } from "../transfer/resp-link.ts";
 import { parseRespAddress } from "./closed-loops.ts";
 import type { BenchServerAddresses } from "./temporary-server.ts";
 
-/** The polling interval, which is also the maximum error in the measured duration of a move. */
+/**
+ * The polling interval, which is also the maximum error in the measured duration of a hash slot
+ * move.
+ */
 const POLL_MS = 50;
 const SETTLE_TIMEOUT_MS = 60_000;
 

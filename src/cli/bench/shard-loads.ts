@@ -24,8 +24,8 @@ export const BENCH_HASH_TAGS = ["{b}", "{a}"] as const;
 export const BENCH_VALUE = "x".repeat(64);
 const DEPTH = 64;
 /**
- * A transaction waits for several disk writes, so few clients would measure latency, not
- * throughput.
+ * The number of clients in the transaction workload. Each transaction waits for several disk
+ * writes, so fewer clients would measure latency, not throughput.
  */
 const TRANSACTION_CLIENTS = 50;
 const HOSTS = 100;
@@ -36,7 +36,7 @@ const FIELDS = Array.from({ length: 10 }, (_, at) => `usage_${at}`);
  */
 const BODY_POINTS = 48;
 const QUERIED_BODIES = 90;
-/** Runs shorter than this are smoke tests, and load only part of the 12 hours to save time. */
+/** Runs shorter than this are smoke tests, and load only part of the queried data to save time. */
 const ALL_QUERIED_FROM_MS = 1_000;
 const BEGIN_S = Date.UTC(2024, 0, 1) / 1_000;
 

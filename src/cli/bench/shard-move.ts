@@ -16,7 +16,7 @@ import { BENCH_HASH_TAGS } from "./shard-loads.ts";
 const CLIENTS = 8;
 const VALUE_BYTES = 10_240;
 const FILL_BATCH_SIZE = 100;
-/** A move that is slower than 1 MB/s after its first minute is considered stuck. */
+/** The timeout for moving a shard's keys: one minute, plus the time that they take at 1 MB/s. */
 const MOVE_MS_MAX = { least: 60_000, perKey: 10 } as const;
 
 export interface MoveStatistics {

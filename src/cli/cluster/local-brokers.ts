@@ -103,7 +103,7 @@ export class LocalBrokers {
       try {
         return await LocalBrokers.#startOnce(program, options);
       } catch (error) {
-        // Another process may have taken a port meanwhile.
+        // Retry, because another process may have taken one of the chosen ports.
         if (attempt === ATTEMPTS_MAX) throw error;
       }
     }

@@ -20,13 +20,13 @@ export async function readStatus(url: string): Promise<ClusterAndShardStatus> {
     if (shards === undefined) throw error;
     return { cluster: undefined, shards };
   }
-  // Only the leader knows the status of the shards.
+  // Request the shard status only if there is a leader, because no other node knows it.
   return { cluster, shards: cluster.leader === undefined ? undefined : await shardsAt(url) };
 }
 
 /**
  * Returns undefined if the shard status is unavailable, because the user lacks permission or the
- * server is an older release. The nodes can still be shown.
+ * server runs an older version. The nodes can still be shown.
  */
 async function shardsAt(url: string): Promise<ShardsStatus | undefined> {
   const status = await readShards(url).catch(() => undefined);

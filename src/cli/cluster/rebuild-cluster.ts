@@ -24,7 +24,9 @@ import { repairDirectory } from "../repair-command.ts";
 const disk = new RealDisk();
 const clock = new RealClock();
 
-/** Resolves with the lines to show. Without `isConfirmed` nothing is changed. */
+/**
+ * Rebuilds the cluster and returns the lines to print. Without `isConfirmed`, nothing is changed.
+ */
 export async function rebuildCluster(config: ServerConfig, isConfirmed: boolean) {
   const { cluster, dataDir } = config;
   if (cluster === undefined) throw refused("--cluster must name the NATS servers");

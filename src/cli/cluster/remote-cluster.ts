@@ -28,7 +28,7 @@ interface BrokerStream {
   /** The number of replicas that are up to date. */
   readonly copies: number;
   readonly wanted: number;
-  /** The state of each replica. Older releases do not report it. */
+  /** The state of each replica. Older server versions do not report it. */
   readonly replicas?: readonly StreamCopy[];
 }
 

@@ -31,11 +31,11 @@ export async function changeShards(url: string, action: ShardAction, wanted: obj
 export interface MoveWaitOptions {
   readonly read: () => Promise<ShardsStatus>;
   readonly clock: Clock;
-  /** Called with the problem that is blocking the move. */
+  /** Called with a description of any problem that blocks the movement of data between shards. */
   readonly tell: (problem: string) => void;
 }
 
-/** Resolves when no move is in progress and all shards are up. */
+/** Resolves when no data is moving between shards and all shards are up. */
 export async function waitForMoves({ read, clock, tell }: MoveWaitOptions): Promise<ShardsStatus> {
   const alive = clock.keepAlive();
   let heardAt = clock.monotonic();

@@ -28,7 +28,10 @@ export interface FirstNodePorts {
 const RESTART_DELAY_MS = 10_000;
 /** The entry script of this process, which is correct for both bundled and unbundled builds. */
 const program = process.argv[1] ?? "";
-/** Debian puts servers into sbin, which the PATH of an ordinary user does not always have. */
+/**
+ * Folders to search for nats-server besides PATH. Debian installs it in sbin, which an ordinary
+ * user's PATH may lack.
+ */
 const moreFolders = ["/usr/sbin", "/usr/local/sbin"];
 
 /** Runs the cluster until a termination signal arrives. `flags` are passed to every node. */

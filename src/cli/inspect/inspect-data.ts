@@ -150,7 +150,7 @@ function gapFaults(log: LogReport, store: LmdbTreeReport | undefined): string[] 
   if (log.lastIndex < applied && log.faults.length === 0) {
     return [`Log ends at record ${log.lastIndex}, but the store has records up to ${applied}`];
   }
-  // If the store cannot be opened, its applied index is unknown.
+  // Report no gap if the store cannot be opened, because its last applied record is then unknown.
   const isUnknown = applied === 0 && (store?.faultCount ?? 0) > 0;
   if (first <= applied + 1 || isUnknown) return [];
   return [`Records ${applied + 1} to ${first - 1} are missing in the store and in the log`];

@@ -24,7 +24,8 @@ export async function inspectKeys(
   const store = new Store(base);
   const onRecord = (_file: string, { index, body }: LogRecord): void => {
     if (index <= base.appliedIndex) return;
-    // The body is only valid during this call, so the rows refer to a copy.
+    // Copy the record's body, which is only valid during this call, because the rows keep views of
+    // it.
     decodeMutations(Buffer.from(body), {
       put: (key, value) => {
         if (key.startsWith(keysPrefix) || key.startsWith(incomingKeyKind)) store.put(key, value);

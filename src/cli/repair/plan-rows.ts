@@ -65,7 +65,7 @@ export function repairRows(tx: Transaction, rows: RecoveredRows): RowRepairs {
   );
   const repaired: string[] = [];
   const lost: string[] = [];
-  // A corrupted key may now equal the key of an intact row, which must be kept.
+  // Find corrupted keys that now equal the key of an intact row, so that this row is not deleted.
   const taken = new Set([...rows.keys()].filter((key) => isIntact(tx, key)));
   for (const [key, known] of rows) {
     if (!taken.has(key)) tx.delete(key);

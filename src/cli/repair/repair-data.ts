@@ -56,8 +56,9 @@ export interface RepairOptions {
 }
 
 /**
- * Rejects with LOCKED while a server has the directory open, with NOT_FOUND when there is no
- * database, with CORRUPTION when it cannot be read: `cronosdb inspect` shows more then.
+ * Repairs the database and reports the changes. Rejects with LOCKED while a server has the
+ * directory open, NOT_FOUND if there is no database, or CORRUPTION if it cannot be read (`cronosdb
+ * inspect` then shows details).
  */
 export async function repairData(
   dataDir: string,
@@ -138,14 +139,14 @@ class DataRepair implements RepairReport {
     return true;
   }
 
-  /** Returns whether the log can be opened now. */
+  /** Truncates a damaged log. Returns whether the log can be opened afterwards. */
   async #repairLog(directory: string, appliedIndex: number): Promise<boolean> {
     const { disk, random } = this.#parts;
     const found = await planLogTruncation(disk, directory, appliedIndex);
     const node = nodeFile(disk, this.#dataDir);
     const hasLog = (await findLogDirectory(disk, this.#dataDir)) !== undefined;
-    // A cluster node with an empty store has nothing to truncate, but may still lose records that
-    // are only in the cluster's log.
+    // For a cluster node without a local log, report the loss of the records that are only in the
+    // cluster's log, even if its store is empty and there is nothing to truncate.
     const loss = hasLog || (await node.read()) === undefined ? found : lossOfNode(appliedIndex);
     if (loss === undefined) return true;
     if (loss.lost !== undefined) this.lost.push(lossText(loss));
@@ -176,7 +177,7 @@ class DataRepair implements RepairReport {
       if (error !== refusal) throw error;
       return false;
     }
-    // The repaired rows must replace the damaged ones in the file.
+    // Flush, so that the repaired rows replace the damaged ones on disk.
     await shard.flush();
     return true;
   }

@@ -27,7 +27,9 @@ import { withStoppedShard } from "./stopped-shard.ts";
 /** The number of documents that share one fsync. */
 const BATCH_DOCUMENTS = 32;
 
-/** Returns a line for each document that was set aside. */
+/**
+ * Moves documents with a duplicate _id to separate buckets. Returns a message for each document.
+ */
 export async function repairDuplicateIds(dataDir: string, parts: RepairParts): Promise<string[]> {
   if ((await listNonMetaShards(parts.disk, dataDir)).length === 0) return [];
   return new DuplicatesRepair(dataDir, parts).run();
@@ -96,7 +98,7 @@ class DuplicatesRepair {
     return `${problem}: the document of shard ${from} is now in '${namespace}.${aside}'`;
   }
 
-  /** Returns the name of the bucket that has the copy. */
+  /** Stores a copy of `document` in a NAME.duplicates.N bucket, and returns that bucket's name. */
   #storeCopy(tx: Transaction, original: Bucket, document: Buffer): string {
     const { namespaceId } = original;
     for (let number = 1; ; number++) {
@@ -131,8 +133,8 @@ function asideName({ name, id }: Bucket, number: number): string {
 }
 
 /**
- * Returns true if the bucket can safely hold the copies. A user may have created a bucket of this
- * name with options that would drop documents.
+ * Returns true if the bucket can safely hold duplicate documents. A user may have created a bucket
+ * of this name with options that would drop documents.
  */
 function canKeepCopies(bucket: Bucket): boolean {
   const isPlain = isMovable(bucket) && bucket.indexes.length === 0;

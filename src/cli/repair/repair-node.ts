@@ -31,7 +31,10 @@ const loss =
   "Records that are only in the logs of the cluster, and parts of transactions over shards. " +
   "While NATS has the whole log, `cronosdb serve --detach --cluster …` loses nothing";
 
-/** Without `acceptLoss` no data is changed. Rejects as repairData() does. */
+/**
+ * Makes each shard of a node standalone. Without `acceptLoss`, no data is changed. Rejects as
+ * repairData() does.
+ */
 export async function repairNode(
   dataDir: string,
   parts: RepairParts,

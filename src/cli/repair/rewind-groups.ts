@@ -1,8 +1,8 @@
 /**
- * Rewinds consumer groups after the newest row of a fired log is lost. A group stores its position
- * as a sequence number in that log. The lost sequence numbers will be assigned again, so a group
- * that is already past them would miss the new events. Such groups are moved back to the end of the
- * log.
+ * Rewinds consumer groups after the newest row of a fired log (the list of events that have become
+ * due) is lost. A group stores its position as a sequence number in that log. The lost sequence
+ * numbers will be assigned again, so a group that is already past them would miss the new events.
+ * Such groups are moved back to the end of the log.
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, readKeyU16, readKeyU32 } from "../../base/key.ts";
@@ -20,8 +20,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 const firedKind = firedLogPrefix(0, 0).slice(0, 2);
 
 /**
- * Call this after deleting the row `lost`. It does nothing unless that was the newest row of a
- * fired log.
+ * Moves consumer groups back to the end of their log of fired events, if `lost` was its newest row.
+ * Call this after deleting that row.
  */
 export function rewindGroups(tx: Transaction, lost: Key): void {
   if (!lost.startsWith(firedKind)) return;

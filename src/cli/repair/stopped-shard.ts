@@ -20,7 +20,10 @@ interface StoppedShardOptions {
   readonly isRewound?: boolean;
 }
 
-/** The caller must hold the lock of the directory. */
+/**
+ * Opens a stopped database's shard for the duration of a callback. The caller must hold the
+ * directory's lock.
+ */
 export async function withStoppedShard<T>(
   dataDir: string,
   options: StoppedShardOptions,

@@ -81,7 +81,8 @@ export class CommandHistory {
   #load(path: string): void {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     appendFileSync(path, "", { mode: OWNER_ONLY });
-    // Users disable the history by linking the file to /dev/null.
+    // Skip anything but a regular file, because users disable the history by linking it to
+    // /dev/null.
     if (!statSync(path).isFile()) return;
     chmodSync(path, OWNER_ONLY);
     const all = readFileSync(path, "utf8").split("\n");

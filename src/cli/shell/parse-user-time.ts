@@ -82,7 +82,8 @@ function unitOf(name: string): number | undefined {
 
 function relativeTime(text: string, now: number): number | undefined {
   if (/^now$/i.test(text)) return now;
-  // A ten-digit number would be Unix seconds, which the server does not accept either.
+  // Read 12 to 15 digits as Unix milliseconds. Like the server, do not accept ten-digit Unix
+  // seconds.
   if (/^\d{12,15}$/.test(text)) return Number(text);
   const [, sign, signed, past] = /^(?:([+-])(.+)|(.+) ago)$/i.exec(text) ?? [];
   const duration = parseUserDuration(signed ?? past ?? "");
@@ -107,7 +108,8 @@ function calendarTime(text: string, { now, zone, isAhead }: TimeParseOptions): n
   if (day === undefined) return isAhead ? firstAhead(today, DAY_MS) : timeOf(today + sinceMidnight);
   if (weekdayOf(day) >= 0) {
     const days = (weekdayOf(day) - new Date(today).getUTCDay() + 7) % 7;
-    // In a time range a weekday is ambiguous, because it could mean last week or next week.
+    // Accept a weekday only for future times. In a time range, it could mean last week or next
+    // week.
     return isAhead ? firstAhead(today + days * DAY_MS, 7 * DAY_MS) : undefined;
   }
   const near = nearDays.indexOf(day);

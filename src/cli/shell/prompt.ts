@@ -88,7 +88,7 @@ export class Prompt {
     this.#homeOf = run.session.link.login;
     const ask = runRedisOverHttp(run, ["NAMESPACE", "CURRENT"]);
     const current = await ask.catch((error: unknown) => {
-      // A user who is denied this command or is rate-limited can still use the shell.
+      // Ignore permission and rate limit errors, so that the user can still use the shell.
       if (error instanceof ServerError && [403, 429].includes(error.status)) return "";
       throw error;
     });

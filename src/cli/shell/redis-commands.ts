@@ -78,7 +78,8 @@ export class RedisCommands {
     try {
       await run.request({ ...commandRequest(["PING"]), query: { namespace: undefined } });
     } catch (error) {
-      // A user who may not run PING has still given the right password.
+      // Treat status 403 as a successful login: the password is right, but the user may not run
+      // PING.
       if (!(error instanceof ServerError && error.status === 403)) {
         link.login = before;
         throw error;
@@ -239,7 +240,10 @@ function loginIn([, first, second, ...more]: readonly string[]): Login {
     : { user: first, password: second };
 }
 
-/** Requests over HTTP have no session, so each must name the selected database. */
+/**
+ * Updates the shell's namespace after SELECT, because HTTP requests have no session and must each
+ * name the selected database.
+ */
 async function followSelect(run: CommandContext, database: number): Promise<void> {
   const { namespace } = run.session;
   if (namespace === undefined && database === 0) return;

@@ -27,7 +27,7 @@ export async function findRespAddress(run: CommandContext): Promise<RespAddress>
     const { addresses } = await run.get<{ addresses: ServerListenAddresses }>(apiPath`server`);
     return inferRespAddress(link.url, addresses);
   } catch (error) {
-    // The user may lack permission to read the server's addresses.
+    // Fall back to the default port, because the user may lack permission to read the addresses.
     if (error instanceof ServerError) return inferRespAddress(link.url, undefined);
     throw error;
   }
@@ -52,8 +52,8 @@ export function inferRespAddress(http: URL, own: ServerListenAddresses | undefin
   const needs = "This command needs the Redis protocol";
   if (own !== undefined && !own.resp)
     throw usageError(`${needs}, which the server has switched off`);
-  // Behind a proxy, tunnel or container port mapping, the ports that the server reports are not
-  // usable.
+  // Require --resp if the HTTP port is not the server's own. The server is then behind a proxy,
+  // tunnel or port mapping, where the ports that it reports are not usable.
   if (port !== (own === undefined ? HTTP_PORT : portOf(own.http))) {
     throw usageError(`${needs}: start the shell with --resp HOST:PORT`);
   }

@@ -38,8 +38,8 @@ export class RespConnection {
   }
 
   /**
-   * Connects, logs in and selects the namespace. Throws ConnectionError, Refusal or the signal's
-   * abort reason.
+   * Connects, logs in and selects the namespace. Throws ConnectionError, ServerError or the
+   * signal's abort reason.
    */
   static async open(start: RespConnectOptions, signal: AbortSignal): Promise<RespConnection> {
     const { host, port, login, namespace } = start;
@@ -58,7 +58,8 @@ export class RespConnection {
         await connection
           .request(["SESSION.ATTRIBUTE", "SET", ...attribute], signal)
           .catch((error) => {
-            // A user who may not set session attributes can still run other commands.
+            // Ignore error replies, so that a user who may not set attributes can still run other
+            // commands.
             if (!(error instanceof ServerError)) throw error;
           });
       }

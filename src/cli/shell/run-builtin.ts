@@ -9,7 +9,10 @@ import { namesSharedWithRedis } from "./statement.ts";
 import { tokenFromArgument, tokenize } from "./tokens.ts";
 import type { BuiltinCommand } from "./builtin-commands.ts";
 
-/** `typed` is the rest of the line, or the arguments of the subcommand. */
+/**
+ * Runs a built-in command. `typed` holds its arguments, as the rest of the prompt's line or as a
+ * list.
+ */
 export async function runBuiltin(
   outer: CommandContext,
   word: BuiltinCommand,
@@ -68,7 +71,7 @@ async function suggestName(
 }
 
 function redisHint({ name }: BuiltinCommand, typed: string | readonly string[]): string {
-  // `publish` prints its own hint when its arguments look like a Redis PUBLISH.
+  // Exclude `publish`, which prints its own hint when its arguments look like a Redis PUBLISH.
   const isDoubtful =
     typeof typed === "string" && namesSharedWithRedis.includes(name) && name !== "publish";
   return isDoubtful ? ` (${name.toUpperCase()} in capitals is the command of Redis)` : "";

@@ -84,7 +84,7 @@ export class ShellSession {
   async run<Result>(command: (run: CommandContext) => Promise<Result>): Promise<Result> {
     const running = new AbortController();
     const closed = (): void => running.abort(new OutputClosed());
-    // Every request that is waiting for a socket adds a listener to the signal.
+    // Lift the listener limit, because every request that waits for a socket listens to the signal.
     setMaxListeners(0, running.signal);
     this.#running = running;
     this.machine.on("SIGINT", this.#interrupt);

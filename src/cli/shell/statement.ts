@@ -111,8 +111,8 @@ function beginsRegex(line: string, at: number): boolean {
 }
 
 export function endsQuery(line: string): boolean {
-  // These statements take no further clauses, and new users often type SHOW DATABASES without a
-  // semicolon.
+  // Run these SHOW statements without a semicolon, which new users often omit. No clause can
+  // follow.
   if (/^\s*show\s+(?:databases|users|queries)\s*$/i.test(line)) return true;
   return line.trim() === "" || withoutComment(line).trimEnd().endsWith(";");
 }

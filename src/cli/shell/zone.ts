@@ -61,12 +61,12 @@ export class ShellTimeZone {
     return time + this.rules.offsetAt(time);
   }
 
-  /** The inverse of wallOf(): see localTimeToInstant(). */
+  /** Converts a local time in this zone to Unix ms. See localTimeToInstant() for offset changes. */
   timeOf(wall: number): number {
     return localTimeToInstant(this.rules, wall);
   }
 
-  /** The wall time at which the day of `time` begins. */
+  /** Returns the local midnight that starts the day of `time`, in ms as if the zone were UTC. */
   midnightOf(time: number): number {
     return Math.floor(this.wallOf(time) / DAY_MS) * DAY_MS;
   }

@@ -29,7 +29,8 @@ export async function checkedRdbPath(source: string): Promise<string> {
     if ((await stat(join(dirname(source), name))).size > 0) throw appendOnlyFileError();
   }
   if (await isPreamble(source)) {
-    // No database matches -1, so the first next() scans the whole file.
+    // Scan the whole file, which throws if commands follow the dump. One next() call does this,
+    // because no key is in database -1.
     const keys = readRdb(sourceBytes(source), { wanted: -1, onOther: () => {} });
     await keys[Symbol.asyncIterator]().next();
   }

@@ -81,7 +81,8 @@ async function childrenOf(from: RespLink, job: string): Promise<Omit<JobState, "
       for (let at = 0; at < texts.length; at += 2) {
         const child = JSON.stringify(String(texts[at]));
         const text = String(texts[at + 1]);
-        // Results are JSON already, and empty if the child returned nothing.
+        // Quote only error texts. Results are already JSON, or empty if the child job returned
+        // nothing.
         const member = `${child}:${end === "failed" ? JSON.stringify(text) : text || "null"}`;
         members.set(child, member);
         bytes += Buffer.byteLength(member);

@@ -30,7 +30,7 @@ const bounds = [
 const DAY = 3;
 const MONTH = 4;
 const WEEKDAY = 5;
-/** Sunday counts twice, as 0 and 7. */
+/** The number of values in a cron weekday field, where both 0 and 7 mean Sunday. */
 const WEEKDAY_VALUES = 8;
 
 interface Range {

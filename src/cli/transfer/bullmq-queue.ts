@@ -32,8 +32,8 @@ end
 return 1`;
 
 /**
- * BullMQ 5 keeps the waiting jobs of a paused queue in a list of their own, and BullMQ 6 takes them
- * back from there when the queue is resumed.
+ * Pauses a queue. BullMQ 5 keeps the waiting jobs of a paused queue in a list of their own, and
+ * BullMQ 6 takes them back from there when the queue is resumed.
  *
  *   KEYS  meta, wait, paused
  */

@@ -87,7 +87,7 @@ function checkedRule(repeater: BullmqRepeatable): ReturnType<typeof repeatableTo
   }
   const cron =
     pattern === undefined ? `@every ${every / 1000}s` : cronOfPattern(pattern, repeater.isBefore6);
-  // cron-parser 4 has the option `utc`, and BullMQ passes it on.
+  // Use UTC for fixed intervals, and for the `utc` option that BullMQ supports before version 6.
   const tz = pattern === undefined || (repeater.isBefore6 && repeat["utc"]) ? "UTC" : get("tz");
   const zone = tz ?? repeater.timeZone;
   const timeZone = zone ?? likelyZone(cron, next, isNextTaken);
@@ -95,7 +95,8 @@ function checkedRule(repeater: BullmqRepeatable): ReturnType<typeof repeatableTo
     return "it has no tz, and its next run fits neither local time nor UTC: pass --time-zone";
   }
   const offset = repeatOffsetMs(own, job);
-  // BullMQ adds a run when the one before it starts, so a postponed job skips the runs before it.
+  // If the next job was postponed, skip the runs before its new time. BullMQ skips them too,
+  // because it adds a run only when the previous one starts.
   const lateMs = Math.max(0, (repeater.movedTo ?? 0) - next - offset);
   const gapMs = pattern === undefined ? (Math.floor(lateMs / every) + 1) * every : lateMs + 1;
   const after = next + offset + gapMs;
@@ -108,7 +109,8 @@ function checkedRule(repeater: BullmqRepeatable): ReturnType<typeof repeatableTo
   }
   // Add 1 because BullMQ's end date is inclusive, while a schedule's endAt is exclusive.
   const end = Math.min(lastRun(open, { after, left }, repeater), timeOf(get("endDate"))) + 1;
-  // A job that BullMQ has already added runs even after the end date.
+  // Extend the end to cover a job that BullMQ has already added, which runs even after the end
+  // date.
   const endAt = isNextTaken || job === undefined ? end : Math.max(end, next + offset + 1);
   if (endAt <= (startAt ?? 0) || (isNextTaken && left <= 0)) return undefined;
   const isOff = pattern !== undefined && next % 1000 === 0 && !hasRunAt({ cron, timeZone }, next);
@@ -120,7 +122,10 @@ function checkedRule(repeater: BullmqRepeatable): ReturnType<typeof repeatableTo
   return { rule: { ...open, endAt: endAt > keyU48Max ? undefined : endAt }, note };
 }
 
-/** The time of the last of `left` runs from `after` on. Runs that BullMQ missed do not count. */
+/**
+ * Returns the time of the final run, if `left` runs remain from the time `after`. Runs that BullMQ
+ * missed do not count.
+ */
 function lastRun(
   rule: CronRule,
   { after, left }: { readonly after: number; readonly left: number },
@@ -157,7 +162,8 @@ function likelyZone(cron: string, next: number, isNextTaken: boolean): string | 
     checkCronRule({ cron, timeZone });
     return hasRunAt({ cron, timeZone }, next);
   });
-  // With the option `immediately`, the first run does not match the pattern.
+  // If no zone fits, assume local time for a run that is not on a whole second. Such a run comes
+  // from BullMQ's `immediately` option, and does not match the pattern.
   return fitting ?? (isNextTaken && next % 1000 !== 0 ? local : undefined);
 }
 

@@ -85,7 +85,7 @@ export class BullmqTarget {
     return new Map(found?.schedules.map((schedule) => [schedule.name, schedule]));
   }
 
-  /** Resolves with the reason if the server refuses the schedule. */
+  /** Stores a schedule. Resolves with the error message if the server rejects it. */
   async putSchedule(topic: string, name: string, schedule: object): Promise<string | undefined> {
     if (this.#isDryRun) return undefined;
     const request = { method: "PUT", headers: json, body: JSON.stringify(schedule) } as const;

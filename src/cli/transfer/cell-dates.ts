@@ -32,14 +32,14 @@ export class NanosecondDate extends BsonDate {
 
 export interface DateParseOptions {
   readonly dates?: DayOrder | undefined;
-  /** Whether `dates` is inferred from dates that are written differently. */
+  /** Whether the day and month order in `dates` was guessed from dates in another format. */
   readonly isOrderAssumed?: boolean | undefined;
   /** The time zone for dates that do not specify one. Default: UTC. */
   readonly zone?: TimeZone | undefined;
 }
 
 export interface CellDate extends Instant {
-  /** What was assumed or converted to get the instant. */
+  /** The guesses and conversions that parsing needed, for the import's summary. */
   readonly conversions: readonly Conversion[];
   /** Whether the text names its zone. */
   readonly hasZone: boolean;
@@ -92,7 +92,7 @@ function dateWithYearLast(
 ): CellDate | "order" | undefined {
   const [, first = "", mark, second = "", year = ""] = found;
   const isShort = year.length === 2;
-  // Text such as 1.2.24 may be a version number.
+  // Reject text such as 1.2.24, which may be a version number, unless the date order is known.
   if (isShort && mark !== "/" && form.dates === undefined) return undefined;
   const full = isShort ? String(Number(year) + (Number(year) < PIVOT ? 2000 : 1900)) : year;
   const order = form.dates ?? orderOf(first, second);
@@ -100,7 +100,7 @@ function dateWithYearLast(
   const date = instant([full, month, day], found.slice(5), form.zone);
   if (date === undefined) return undefined;
   const isOpen = order === undefined && Number(first) !== Number(second);
-  // Nearly all countries that write dates with dots begin with the day.
+  // Report an ambiguous order, except for dates with dots, which nearly always begin with the day.
   if (isOpen && mark !== ".") return "order";
   const conversions = [...date.conversions];
   const isEither = Number(first) !== Number(second) && orderOf(first, second) === undefined;

@@ -15,10 +15,10 @@ export interface ParsedCellNumber {
   readonly hasExponent: boolean;
 }
 
-/** Longer cells are not examined. */
+/** The maximum length of a cell that is parsed as a number. */
 const CHARACTERS_MAX = 400;
 const DECIMAL_DIGITS_MAX = 34;
-/** A float holds every number of `min` digits; toExponential() gives at most `max`. */
+/** Significant digits: a float always preserves `min`, and toExponential() prints at most `max`. */
 const floatDigits = { min: 15, max: 101 } as const;
 
 // The number pattern for each decimal mark. Leading zeros do not match, because 00123 is a code.
@@ -47,7 +47,7 @@ export function parseCellNumber(text: string, mark: "." | ","): ParsedCellNumber
   return fitsFloat(digits) || fitsDecimal(digits) ? number : undefined;
 }
 
-/** Only full-width forms are folded: NFKC as a whole would turn 10² into 102. */
+/** Converts full-width characters to ASCII. Complete NFKC normalization would turn 10² into 102. */
 function asciiOf(text: string): string {
   if (/^[\x20-\x7e]*$/.test(text)) return text;
   return text
@@ -81,7 +81,7 @@ export function numberValue(number: ParsedCellNumber): BsonValue {
   const { digits } = number;
   if (isInteger(number)) return parseJsonNumber(digits);
   if (!fitsFloat(digits)) return parseDecimal(digits) ?? Number(digits);
-  // Spreadsheets shorten integers to 1E+05.
+  // Read a whole number with an exponent as an integer, because spreadsheets write 100000 as 1E+05.
   const isShortened = number.hasExponent && Number.isSafeInteger(Number(digits));
   return parseJsonNumber(isShortened ? String(Number(digits)) : digits);
 }

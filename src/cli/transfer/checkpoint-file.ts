@@ -108,7 +108,7 @@ export class CheckpointFile implements Checkpoint {
     try {
       rmSync(this.#path);
     } catch {
-      // The file may never have been written.
+      // Ignore the error, because the checkpoint may never have been saved.
     }
   }
 }
@@ -146,7 +146,7 @@ function statesOf(path: string, depth = 2): readonly unknown[] {
       .sort()
       .map((name) => statesOf(join(path, name), depth - 1));
   } catch {
-    // The import itself reports why the source cannot be read.
+    // Ignore the error, because the import itself reports why the source cannot be read.
     return [path];
   }
 }

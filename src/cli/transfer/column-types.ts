@@ -49,7 +49,8 @@ export function inferCsvColumns(
   const usualMark = agreed(withFractions.map(markOf));
   return profiles.map((profile, at) => {
     const name = names[at] ?? "";
-    // Where commas separate cells, 1.234 has a decimal point; 1,234 in quotes may be either.
+    // In a comma-separated file, assume a decimal point, unless the column has a number such as
+    // "1,234", whose comma is ambiguous.
     const isPoint = options.delimiter === "," && profile.numbers["."].grouped === undefined;
     const decimal = options.decimal ?? markOf(profile) ?? usualMark ?? (isPoint ? "." : undefined);
     const signsOf = ({ dateSigns }: ColumnProfile): string => [...dateSigns].sort().join("");
@@ -136,7 +137,8 @@ function kindsOf({ profile, form, options }: Candidate): string[] {
   if (traits.number === undefined) return others;
   const mark = form.decimal ?? ".";
   const { fraction, exponent, padded, grouped, beyondFloat, beyondDecimal } = numbers[mark];
-  // 1,10 and 1,234.50 can only be quantities, so their zeros are formatting. 1.10 may be a label.
+  // Preserve trailing zeros only in numbers such as 1.10, which may be labels. 1,10 and 1,234.50
+  // can only be quantities, so their zeros are just formatting.
   const keepsZeros = padded !== undefined && mark === "." && grouped === undefined;
   const isDecimal = (keepsZeros || beyondFloat !== undefined) && beyondDecimal === undefined;
   if (isDecimal && options.isSeries !== true) return ["decimal", ...others];

@@ -72,7 +72,8 @@ export async function copyCollection(
   const before = tally.written + tally.skipped;
   await copyDocuments(collection, target, tally);
   if (collection.options.get("capped") === true && target.isDryRun !== true) {
-    // After an update or a collMod, a capped source collection can exceed its own limits.
+    // Report the documents that the capped target has evicted. The source can exceed its own limits
+    // after an update or a collMod.
     const sent = tally.written + tally.skipped - before;
     const lost = sent - (await db.collection(name).estimatedDocumentCount());
     if (lost > 0) {
@@ -147,7 +148,7 @@ async function* withIds(
       continue;
     }
     count++;
-    // For a dump, the checkpoint mark is the document's position in the file.
+    // For a dump, use the checkpoint position, which is the document's position in the file.
     const position = Number(mark?.() ?? count)
       .toString(16)
       .padStart(8, "0")
@@ -212,7 +213,8 @@ async function resolveDuplicateIds(
   if (taken.length === 0) return;
   const { name } = collection;
   const found = await compareWithStored((target.stored ?? target.db).collection(name), taken);
-  // If a duplicate _id is not found, it equals another _id under the collection's collation.
+  // Treat a duplicate _id that is not found as a conflict too: it equals another _id under the
+  // collection's collation.
   const others = found === undefined ? [] : [...found.different, ...found.missing];
   tally.skipped += taken.length - others.length;
   if (others.length > 0 && isTimeseries(collection)) {

@@ -118,7 +118,8 @@ async function predictPoints(
   tally: TransferTally,
 ): Promise<void> {
   const rules = await planned.rulesFor(place, place.measurement);
-  // A new database has the source's shard groups, so types cannot conflict.
+  // Check the points only if they can be too old or the database exists. A new database gets the
+  // source's shard groups, so field types cannot conflict.
   const mayRefuse = rules.oldest > -Infinity || (await planned.exists(place.database));
   for await (const { lines } of readPointsByTime(from, place, undefined)) {
     if (!mayRefuse) {

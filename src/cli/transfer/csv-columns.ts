@@ -75,7 +75,8 @@ export function cellValue(
     const expected = `expected a value of type ${column.label}${hint}`;
     throw new CronosError("INVALID_ARGUMENT", `${name} is ${cellForMessage(cell)}: ${expected}`);
   }
-  // Documents can keep a marker such as NA in a numeric column, but the fields of points cannot.
+  // Keep a missing-value marker such as NA as text in documents. The numeric fields of time-series
+  // points cannot store it.
   if (isGuessed && !column.isSeries) {
     if ("value" in literal) return null;
     count(name, "marker", cell);
@@ -144,7 +145,7 @@ function typedValue(
     return dateValue(cell, date ?? spreadsheetDay(cell, form), { column, count });
   }
   if (form.decimal === undefined && ambiguousNumberPattern.test(cell)) return undefined;
-  // In a column that is declared numeric, +5 and 007 are numbers and not codes.
+  // Strip a plus sign and leading zeros: in a column declared numeric, +5 and 007 are numbers.
   const bare = cell.replace(/^(?:\+|(-))?0*(?=\d)/, "$1");
   const number = parseCellNumber(bare, form.decimal ?? ".");
   const digits = number?.digits ?? (/^-?\d{1,300}$/.test(bare) ? bare : undefined);

@@ -48,7 +48,7 @@ export function detectCsvHeader(sample: string, options: HeaderOptions): CsvHead
     return { delimiter, line: beginsWithNames(all) ? 1 : 0, names, titles: 0 };
   }
   const { width } = usualWidth(all);
-  // A row with too many cells is reported when it is read.
+  // Ignore rows with too many cells here. The import reports them later.
   const rows = withNamedIndex(all.filter(({ cells }) => cells.length <= width));
   const mostNames = Math.max(0, ...rows.map(filledCells));
   const at = rows.findIndex((row) => filledCells(row) === mostNames);
@@ -83,7 +83,7 @@ function withNamedIndex(rows: readonly CsvRow[]): readonly CsvRow[] {
   const hasLabels = corner === "" && second.cells[0] !== "";
   if (!hasLabels || names.length === 0 || names.includes("")) return rows;
   if (second.cells.length !== first.cells.length) return rows;
-  // A single word above a row of two names is more likely a title than a header.
+  // Name no index column if one word stands above a row of two names, as it is more likely a title.
   if (names.length === 1 && second.cells.every(isName)) return rows;
   const cells = [names.includes("index") ? "_index" : "index", ...names];
   return [{ ...first, cells }, ...rows.slice(1)];
@@ -137,7 +137,8 @@ function delimiterOf(sample: string): string {
 }
 
 /**
- * Returns true if `sign` is plausible as cell content in this split, and so is not the delimiter.
+ * Returns true if the character `sign` is plausible as cell content when the rows are split at
+ * `delimiter`, and so is not the real delimiter.
  */
 function isContent(sign: string, { delimiter, rows }: Split, header: number): boolean {
   const bare = rows.flatMap(({ line, cells, written }) => {
@@ -145,7 +146,8 @@ function isContent(sign: string, { delimiter, rows }: Split, header: number): bo
     return line < header ? [] : found.map((cell) => ({ cell, line }));
   });
   if (bare.length === 0) return true;
-  // The split has cut through quotes, or has ignored a delimiter next to them.
+  // Next to a quote in an unquoted cell, `sign` is not content: the rows were split in the wrong
+  // places.
   if (bare.some(({ cell }) => cell.includes(`"${sign}`) || cell.includes(`${sign}"`))) return false;
   if (delimiter === "\t") return true;
   if (sign !== ",") return false;

@@ -40,7 +40,9 @@ export interface CsvOptions extends HeaderOptions, ColumnOptions {
   readonly note: (text: string) => void;
 }
 
-/** Each call of `text` reads the input from its beginning. */
+/**
+ * Opens CSV input as a source of rows. Each call of `text` must read the input from its beginning.
+ */
 export async function csvSource(
   text: () => AsyncIterable<string>,
   given: CsvOptions,

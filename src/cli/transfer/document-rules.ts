@@ -118,7 +118,7 @@ export class DocumentRules {
 
   #add(document: Buffer, isStored: boolean): string | undefined {
     if (this.#uncheckedReason !== undefined || this.#unique.length === 0) return undefined;
-    // The caller handles a repeated _id.
+    // Skip a document whose _id was already seen, because the caller handles duplicate ids.
     if (this.#ids.has(idKeyOf(document))) return undefined;
     const found = this.#unique.map((index) => ({ index, ...this.#keysIn(index, document) }));
     const refusal = found.find(({ index, fault }) => fault !== undefined && !index.isLater);

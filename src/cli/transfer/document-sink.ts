@@ -121,11 +121,13 @@ export class DocumentSink {
     }
   }
 
-  /** Records each _id with the digests of its document and of the stored one. */
+  /**
+   * For a dry run, records each _id with the digests of the imported and of the stored document.
+   */
   async #plan(lines: readonly string[], places: readonly string[]): Promise<void> {
     const documents = lines.map((line) => parseExtendedDocument(line));
     const stored = await this.#storedLike(documents).catch((error: unknown) => {
-      // The real run creates a namespace that is missing.
+      // Ignore a missing namespace in a dry run, because the real import would create it.
       if (isCronosError(error, "INVALID_ARGUMENT")) return undefined;
       throw error;
     });
@@ -206,7 +208,7 @@ export class DocumentSink {
     if (document.has("_id")) return document;
     const own = digestOf(printExtendedJson(document, { isCanonical: true }));
     this.#seed ??= own;
-    // Documents are returned in _id order, so the row number in the id preserves the input order.
+    // Put the row number into the id to preserve the input order, because queries return _id order.
     const row = (this.#row++).toString(16).padStart(PART_DIGITS, "0").slice(-PART_DIGITS);
     return new Map([["_id", new ObjectId(`${this.#seed}${row}${own}`)], ...document]);
   }

@@ -135,8 +135,8 @@ async function copyEvents(
   let after: string | undefined;
   do {
     const { items, next }: Page = await fetchJson<Page>(from, "events", { ...query, after });
-    // An event that was imported from this queue still exists there under its original id, which
-    // jobId() would change.
+    // Look up the unconverted event ids in the queue, to skip events that were imported from it.
+    // jobId() would give them new ids and so duplicate them.
     const there = await to.dataOf(items.map(({ id }) => id));
     const jobs = items.flatMap((event, at) => {
       if (event.payload !== undefined && there[at] === event.payload) {
@@ -217,7 +217,7 @@ async function copySchedule(schedule: StoredSchedule, { to, tally }: Parts): Pro
 
 /** Converts a schedule to repeat options, or returns the reason why BullMQ cannot represent it. */
 function repeatOf({ cron, timeZone, endAt }: StoredSchedule, next: number): RepeatOptions | string {
-  // BullMQ's end date is inclusive, while a schedule's endAt is exclusive.
+  // Subtract 1, because BullMQ's end date is inclusive, while a schedule's endAt is exclusive.
   const end = endAt === undefined ? {} : { endDate: endAt - 1 };
   if (/^\s*@every/i.test(cron)) {
     let every = 0;

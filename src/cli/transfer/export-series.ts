@@ -166,7 +166,7 @@ function sourcesOf(statement: Statement): { database: string; name: string | und
   if (sources.length === 0) return [{ database: "", name: undefined }];
   return sources.flatMap((source) => {
     if (source.kind === "subquery") return sourcesOf(source.statement);
-    // A join or a merge is one table.
+    // Count a join or a merge as one source, because it returns a single table.
     if (source.kind !== "measurement") return [{ database: "", name: "" }];
     return [{ database: source.database, name: source.regex ? undefined : source.name }];
   });
@@ -195,7 +195,8 @@ interface RowStyle {
 function csvRow(row: readonly unknown[], { isFloat, isPlain, hasTime }: RowStyle): string {
   const cells = row.map((value, at) => {
     if (value === null || value === undefined) return "";
-    // The time is not marked as text, so that it is read back as a date.
+    // Write the time column without the apostrophe that marks text, so that it is imported as a
+    // date.
     if (typeof value !== "string" || (at === 0 && hasTime)) return numberText(value, isFloat[at]);
     return textCell(value, isPlain);
   });

@@ -46,7 +46,10 @@ const BATCH_BYTES = 4 * 1024 * 1024;
  * too late.
  */
 const SOON_MS = 5_000;
-/** BullMQ computes the due time of a run from a delay, so it can be slightly off. */
+/**
+ * A job within this time of its planned run does not count as rescheduled. BullMQ computes due
+ * times from delays, so they can be slightly off.
+ */
 const DUE_ERROR_MS_MAX = 100;
 
 export interface BullmqImportFlags extends TransferFlags {
@@ -150,7 +153,7 @@ async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], 
         : ["LRANGE", `${keys}${state}`, -start - PAGE, -start - 1];
       const found = ((await from.request(command)) as readonly Buffer[]).map(String);
       if (found.length === 0) break;
-      // Workers take jobs from the end of a list.
+      // Reverse a list to get the processing order, because workers take jobs from its end.
       if (!isSorted) found.reverse();
       const jobs = found.flatMap((id, at) => {
         if (isSorted && at % 2 !== 0) return [];
@@ -165,7 +168,7 @@ async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], 
         const texts = await from.run(batch.map(({ id }) => ["HGETALL", `${keys}${id}`]));
         for (const reply of texts) if (reply instanceof RespError) throw from.toError(reply);
         const read = batch.map((job, place) => ({ ...job, fields: fieldsOf(texts[place]) }));
-        // BullMQ 4 puts markers in its lists, which have no job hash.
+        // Skip entries without a job hash, such as the markers that BullMQ 4 puts in its lists.
         yield read.filter(({ fields }) => fields.size > 0);
         first = at + 1;
         bytes = 0;
@@ -261,7 +264,7 @@ async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<strin
 }
 
 interface NextRun {
-  /** The key of its scheduler. */
+  /** The key of the job scheduler that created this run. */
   readonly key: string;
   readonly fields: RedisHashFields;
   readonly eventId: string;
@@ -286,7 +289,7 @@ async function nextRunOf(
     return { key, fields, eventId: id, isTaken: true, isChanged: false, movedTo: undefined };
   }
   const own = fieldsOf(await from.request(["HGETALL", `${keys}repeat:${key}`]));
-  // A run that was overdue when it was added is due at once.
+  // Use the job's creation time if it is later, because a run that is added late is due at once.
   const planned = Math.max(
     next + repeatOffsetMs(own, fields),
     Number(fields.get("timestamp") ?? 0),
@@ -365,7 +368,7 @@ async function copySchedulers(source: Schedulers, { from, to, tally }: Parts): P
     const { fields: job, isTaken: isNextTaken = false, movedTo } = nextRuns.get(key) ?? {};
     const name = scheduleName(key);
     const content = templateOf(own, job);
-    // BullMQ 5 names a repeatable job by a hash.
+    // Add the job's name to messages if the key is only a hash, as for repeatable jobs in BullMQ 5.
     const jobName = /^[\da-f]{32}$/.test(key) ? ` (${content.meta?.name})` : "";
     const place = `Scheduler ${key}${jobName} of ${topic}`;
     const imported = rules?.get(name);

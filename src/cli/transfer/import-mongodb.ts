@@ -25,7 +25,10 @@ import { reportUnappliedOplog } from "./oplog-file.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-/** As JSON, a document takes up to 16 times its size, and the server accepts lines of 32 MB. */
+/**
+ * The largest document that is sure to fit into the server's 32 MB line limit as JSON, which can be
+ * 16 times larger than BSON.
+ */
 const PLAIN_BYTES_MAX = 2 * 1024 * 1024;
 const LINE_BYTES_MAX = 32 * 1024 * 1024;
 const DRY_RUN_WAIT_MS = 2_000;
@@ -116,7 +119,7 @@ function senderTo(parts: Parts, collection: MongoCollection): CollectionTarget["
     const lines = documents.map((each) => printExtendedJson(each, { isCanonical: true }));
     const placeOf = (at: number) => documentLabel(collection, must(documents[at]));
     return async () => {
-      // A document of this size is alone in its batch.
+      // Reject a document that is too large as JSON. Such a document is always alone in its batch.
       if (lines.length === 1 && Buffer.byteLength(must(lines[0])) > LINE_BYTES_MAX) {
         tally.refuse(placeOf(0), "the driver would change it, and it is too large as JSON");
         return [];

@@ -156,13 +156,16 @@ async function sourceOf(
     isAllText: given.allText,
     isPlain: given.plain,
     isSeries: stored !== undefined,
-    // The sinks look up these columns by the spelling used in the flags.
+    // Pass the column names from the flags, because the rows are later accessed with that spelling.
     named: [given.id ?? [], given.time ?? [], stored === undefined ? [] : [...types.keys()]].flat(),
     note: (line) => tally.note(line),
   });
 }
 
-/** `times` are columns that are read as times even though they are text. */
+/**
+ * Adds notes about the columns to the summary, such as why one stays text. `times` are text columns
+ * that are read as timestamps.
+ */
 function noteColumns(source: RowSource, times: readonly string[], tally: TransferTally): void {
   for (const { name, reason } of source.columns.values()) {
     if (reason !== undefined && !times.includes(name)) tally.note(`${name} stays text: ${reason}`);
@@ -220,7 +223,7 @@ function zoneOf(name: string | undefined): TimeZone | undefined {
 }
 
 function typesOf(text = ""): Types {
-  // The name of a column may have commas.
+  // Split only at commas that follow "=type", because a column name may contain commas.
   const pairs = text.split(/(?<==\w*\s*),/).filter((part) => part.trim() !== "");
   return new Map(
     pairs.map((pair) => {

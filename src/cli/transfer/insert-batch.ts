@@ -65,7 +65,7 @@ async function insert(
     try {
       return (await db.command({ ...command, bypassDocumentValidation: true })) as InsertReply;
     } catch (error) {
-      // Bypassing validation needs a separate permission. Without it, the valid documents are still
+      // If the user may not bypass validation, retry with it, so that valid documents are still
       // copied.
       if (!(error instanceof MongoServerError && error.code === UNAUTHORIZED)) throw error;
     }

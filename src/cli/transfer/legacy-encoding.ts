@@ -24,7 +24,7 @@ export function checkWindows1252(text: string, bytes: Buffer): string | undefine
   const isOdd = odd.length * WORDS_PER_IMPLAUSIBLE >= words.length;
   const wrong = words.find(([word]) => impossible.test(word)) ?? (isOdd ? odd[0] : undefined);
   if (wrong === undefined) return words[0]?.[0];
-  // Each byte is one character in Windows-1252.
+  // Use the text offsets as byte offsets, because each byte is one character in Windows-1252.
   const word = bytes.subarray(wrong.index, wrong.index + wrong[0].length);
   const readings = suggested.flatMap((name) => {
     const reading = new TextDecoder(name).decode(word);

@@ -77,7 +77,9 @@ class Cutter {
     this.#skipped = skipped;
   }
 
-  /** Returns the incomplete line at the end. */
+  /**
+   * Yields the blocks and DDL statements in `bytes`, and returns the incomplete line at the end.
+   */
   *cut(bytes: Buffer, isLast: boolean): Generator<LineBlock | DdlLine, Buffer, undefined> {
     let points: PointLine[] = [];
     const quotes = finder(bytes, byte.quote);
@@ -90,7 +92,8 @@ class Cutter {
       const isPoint = !this.#isDefinitions && bytes[start] !== byte.hash;
       const mayContinue = isPoint && Math.min(quotes(at), backslashes(at)) < feed;
       const next = mayContinue ? endOfLine(bytes, at, bytes.length) : feed;
-      // The parser looks two bytes ahead of a backslash.
+      // Wait for more input near the end of the chunk, because the parser looks two bytes past a
+      // backslash.
       if (next + 2 >= bytes.length && !isLast) break;
       const line = this.#line++;
       const end = endOfContent(bytes, at, next);

@@ -34,7 +34,7 @@ export class LineProtocolImporter {
     this.#nowMs = Number(tally.checkpoint.markOf(marks.now) ?? Date.now());
   }
 
-  /** Each call of `parts` reads the file from its beginning. */
+  /** Imports the file. Each call of `parts` must read it from its beginning. */
   async write(parts: () => AsyncIterable<Buffer>): Promise<void> {
     const link = this.#link;
     const tally = this.#tally;

@@ -181,7 +181,8 @@ export class LineProtocolPrecheck {
     if (measured === undefined) {
       const rules = await this.#rules.rulesFor(target, measurement);
       const place = { database: target.database, policy: rules.policy, measurement };
-      // The file may refer to the default policy both implicitly and by name.
+      // Look again under the resolved retention policy, because the file may refer to the default
+      // policy both implicitly and by name.
       measured = this.#measurements.get(keyOf(place, series));
       const prefix = String(this.#measurements.size);
       measured ??= { place, prefix, rules, span: new TimeSpan(), spans: new Map() };

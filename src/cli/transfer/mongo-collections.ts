@@ -55,7 +55,8 @@ export async function* serverCollections(
   for (const { name: database } of databases) {
     if (wanted !== undefined && database !== wanted) continue;
     const db = client.db(database);
-    // MongoDB's roles for reading any database do not cover its internal databases.
+    // Tolerate errors on MongoDB's internal databases, which even its read-any-database roles do
+    // not cover.
     const mayBeClosed = (error: unknown): error is MongoServerError => {
       return (
         error instanceof MongoServerError && isInternalDatabase(database) && wanted === undefined
@@ -79,7 +80,8 @@ export async function* serverCollections(
 
 async function serverCollection(db: Db, about: ListedCollection): Promise<MongoCollection> {
   const collection = db.collection(about.name);
-  // Capped collections must keep their natural order, and time series have no _id index.
+  // Read in _id order, except for capped collections, which must keep their natural order, and time
+  // series, which have no _id index.
   const isById = about.type === "collection" && about.options.get("capped") !== true;
   const documents = (after?: string) => {
     return isById ? foundById(collection, after) : foundInOrder(collection);
@@ -95,7 +97,7 @@ async function* foundById(
   after: string | undefined,
 ): AsyncGenerator<DocumentWithPosition, void, undefined> {
   const last = after === undefined ? undefined : toDriverDocument(Buffer.from(after, "base64"));
-  // $gt outside of $expr would find only ids of the same type.
+  // Compare inside $expr, because a plain $gt would find only ids of the same BSON type.
   const isBehind = { $expr: { $gt: ["$_id", { $literal: last?.get("_id") }] } };
   const filter = last === undefined ? {} : isBehind;
   for await (const document of asRawCursor(
@@ -127,7 +129,7 @@ export async function* folderCollections(
   const entries = await entriesOf(folder);
   const oplog = await findOplogFile(folder);
   const folders: string[] = [];
-  // stat() follows symbolic links.
+  // Find the subfolders with stat(), so that symbolic links to folders count too.
   for (const { name } of entries) {
     if ((await stat(join(folder, name))).isDirectory()) folders.push(name);
   }
@@ -228,12 +230,12 @@ async function definitionIn(
   const parts: Buffer[] = [];
   for await (const part of sourceBytes(file)) parts.push(part);
   const text = Buffer.concat(parts).toString("utf8");
-  // In validators and pipelines, $regex is an operator.
+  // Parse as a query, because $regex in validators and pipelines is an operator, not a BSON value.
   const about = parseExtendedDocument(text, { what: basename(file), isQuery: true });
   const options = subdocumentOf(about, "options");
   const listed = about.get("indexes");
   const name = about.get("collectionName");
-  // Old versions of mongodump did not write the type.
+  // Infer the collection's type if necessary, because old versions of mongodump did not write it.
   const type = options.has("viewOn") ? "view" : String(about.get("type") || "collection");
   const indexes = isArray(listed) ? listed.filter(isDocument) : [];
   // Prefer the name in the metadata, because long file names are truncated.

@@ -3,7 +3,10 @@
  * collections that applications created in the admin, config and local databases.
  */
 
-/** The definitions of views and the buckets of time series are copied with their collections. */
+/**
+ * Matches the system collections that any database may have. View definitions and time series
+ * buckets are among them, because they are copied with their collections.
+ */
 const everywhere = /^system\.(?:views|profile|indexes|namespaces|(?:buckets|resharding)\..*)$/;
 const accounts = /^(?:\$admin\.)?system\.(?:users|roles)$/;
 

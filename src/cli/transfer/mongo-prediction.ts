@@ -45,7 +45,8 @@ export async function dryRunTarget(
   const names = new Set(indexes.map((index) => index.get("name")));
   const rules = new DocumentRules({
     place: `${database}.${name}`,
-    // The real run bypasses validation if the source has a validator.
+    // Ignore the target's validator if the source has one, because the real import then bypasses
+    // it.
     options: collection.options.has("validator") ? withoutFields(options, "validator") : options,
     indexes,
     laterIndexes: toOrdinaryCollection(collection).indexes.filter(

@@ -15,10 +15,13 @@ import {
 } from "./json-losses.ts";
 import type { RefusedRow, RowSource, SourceRow } from "./source-rows.ts";
 
-/** A document has at most 16 MB in BSON; as text it may take twice as much. */
+/** The maximum length of a line: twice the 16 MB limit of BSON, because JSON text is larger. */
 const LINE_CHARACTERS_MAX = 32 * 1024 * 1024;
 
-/** Each call of `text` reads the input from its beginning. */
+/**
+ * Opens NDJSON input as a source of rows. Each call of `text` must read the input from its
+ * beginning.
+ */
 export function ndjsonSource(
   text: () => AsyncIterable<string>,
   { isSeries = false }: { readonly isSeries?: boolean } = {},
@@ -76,7 +79,8 @@ async function* linesOf(text: AsyncIterable<string>): AsyncGenerator<string[], v
   let begun = "";
   for await (const part of text) {
     const whole = begun + part;
-    // A trailing carriage return may be the first half of a CRLF.
+    // Leave a trailing carriage return for the next chunk, because it may be the first half of a
+    // CRLF.
     const end = whole.endsWith("\r") ? whole.length - 1 : whole.length;
     const lines = whole.slice(0, end).split(/\r\n?|\n/);
     begun = (lines.pop() ?? "") + whole.slice(end);

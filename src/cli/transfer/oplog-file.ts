@@ -27,7 +27,7 @@ export async function reportUnappliedOplog(
   for await (const entry of readBsonDocuments(sourceBytes(path), "oplog.bson")) {
     for (const place of writtenCollections((name) => readField(entry, name))) {
       const [database = "", ...parts] = place.split(".");
-      // Writes to a time series collection name its buckets.
+      // Strip the "system.buckets." prefix, under which the oplog lists writes to a time series.
       const name = parts.join(".").replace(/^system\.buckets\./, "");
       if (!isSkippedCollection(database, name, wanted))
         counts.set(place, (counts.get(place) ?? 0) + 1);

@@ -103,7 +103,10 @@ export class PointOverwriteDetector {
     return { ...found, tags: found.lost === 0 ? [] : this.#separating([...sample.values()]) };
   }
 
-  /** Like find(); `report` counts the rows that lose a value as refused, with this advice. */
+  /**
+   * Works like find(), and also returns a `report` function, which counts the overwritten rows as
+   * rejected and shows `advice`.
+   */
   examine(advice: string): OverwriteCounts & { report(tally: TransferTally): void } {
     const shown: (readonly [number, number])[] = [];
     const found = this.find((line, by) => {

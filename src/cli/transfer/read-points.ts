@@ -36,7 +36,7 @@ export async function* readPoints(
   place: MeasurementInPolicy,
 ): AsyncGenerator<string[], void, undefined> {
   const types = await allFieldTypes(link, place);
-  // Nothing was written with this policy.
+  // A measurement without fields has no points in this retention policy.
   if (types.size === 0) return;
   if (!isMixed(types)) return yield* selectLines(link, { ...place, types }, "");
   for await (const { lines } of readPointsByTime(link, place, undefined)) yield lines;
@@ -111,7 +111,8 @@ async function firstTime(
   since: bigint | undefined,
 ): Promise<bigint | undefined> {
   const where = since === undefined ? "" : ` WHERE time >= ${since}`;
-  // Without the casts, the query would skip points that have only values of a field's other types.
+  // Select a field with several types once per type, or the query would skip points that have only
+  // values of its other types.
   const casts = [...place.types].flatMap(([name, kinds]) => {
     return kinds.length === 1 ? [] : kinds.map((kind) => `, ${quotedName(name)}::${kind}`);
   });

@@ -164,7 +164,7 @@ async function skipArray(from: RdbStreamReader): Promise<void> {
   if (hasCursor) await from.length();
   for (let left = count; left > 0; left--) {
     await from.length();
-    // The index is followed by the encoding: 1 and 2 are numbers, 0 and 3 are strings.
+    // Read the element's encoding: 1 and 2 are 8-byte numbers, 0 and 3 are strings.
     const form = await from.length();
     await (form === 1 || form === 2 ? from.bytes(8) : from.text());
   }

@@ -40,7 +40,10 @@ export function isWantedDatabase(database: number, wanted: number | undefined): 
 
 export const EXPIRING_HASH_DESCRIPTION = "a hash with fields that expire";
 
-/** Function libraries apply to the whole server, so copying keys must not replace them. */
+/**
+ * The note for a source with Redis function libraries. They are not copied, because they would
+ * replace those of the whole target server.
+ */
 export const LIBRARIES_NOT_COPIED =
   "Function libraries were not copied: use FUNCTION DUMP and FUNCTION RESTORE";
 

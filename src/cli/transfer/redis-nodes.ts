@@ -18,7 +18,7 @@ interface SlotRange {
 
 export class RedisNodes {
   readonly primaries: RespLink[] = [];
-  /** The assignment of slots to nodes as JSON, or "" for a standalone server. */
+  /** The assignment of hash slots to nodes as JSON, or "" for a standalone server. */
   layout = "";
   readonly #seed: RespLink;
   readonly #bySlot: RespLink[] = [];
@@ -61,7 +61,7 @@ export class RedisNodes {
     return links.map((link) => replies.get(link)?.next().value ?? null);
   }
 
-  /** Throws if slots are moving or have moved, because a scan could miss their keys. */
+  /** Throws if hash slots are moving or have moved, because a scan could miss their keys. */
   async checkStable(): Promise<void> {
     if (this.layout === "") return;
     let isStable = JSON.stringify(await slotRanges(this.#seed)) === this.layout;
@@ -91,7 +91,8 @@ export class RedisNodes {
     for (const { from, to, host, port } of ranges) {
       let link = links.get(`${host}:${port}`);
       if (link === undefined) {
-        // A node that does not know its own address reports an empty host.
+        // Fall back to the first node's host, because a node that does not know its address reports
+        // none.
         link = await RespLink.open({ ...seed, host: host || seed.host, port });
         links.set(`${host}:${port}`, link);
         this.primaries.push(link);

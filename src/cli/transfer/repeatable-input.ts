@@ -14,7 +14,10 @@ export interface RepeatableInput {
   close(): void;
 }
 
-/** `-` is standard input. `onRead` receives the progress of each pass, from 0 to 1. */
+/**
+ * Opens a file, or standard input for `-`, for several passes. `onRead` receives the progress of
+ * each pass, from 0 to 1.
+ */
 export async function repeatableInput(
   file: string,
   onRead: (share: number) => void,
@@ -40,7 +43,7 @@ async function spooled(
   onRead: (share: number) => void,
 ): Promise<RepeatableInput> {
   const copy = new TemporaryFile();
-  // Short input needs no file, so it also works where no directory is writable.
+  // Keep the last bytes in memory, so that short input needs no file and no writable directory.
   let tail: Buffer = Buffer.alloc(0);
   try {
     for await (const part of parts) {

@@ -59,7 +59,7 @@ export class RespLink {
     { isRaw = false, signal }: LinkOptions = {},
   ): Promise<RespLink> {
     const tls = isTls === true ? await import("node:tls") : undefined;
-    // TLS does not allow an IP address as the server name.
+    // Send a server name (SNI) only for host names, because TLS does not allow an IP address there.
     const name = isIP(host) === 0 ? { servername: host } : {};
     const socket = tls?.connect({ host, port, ...name }) ?? connect({ host, port });
     const link = new RespLink(socket, `${host}:${port}`, isRaw);

@@ -50,7 +50,7 @@ export interface TimeColumns {
 }
 
 interface KnownColumns extends DateParseOptions {
-  /** Columns that are tags or fields. */
+  /** The columns that are known to be tags or fields, and so cannot hold the timestamp. */
   readonly others: ReadonlySet<string>;
   /**
    * Returns true if the user declared the column as integers, which are then read as Unix times.
@@ -66,7 +66,8 @@ export function detectTimeColumns(
 ): TimeColumns {
   const names = [...new Set(sample.flatMap((document) => [...document.keys()]))];
   const valuesOf = (name: string) => sample.flatMap((document) => document.get(name) ?? []);
-  // An invalid cell is refused with its row, and must not change how the other rows are read.
+  // Find the time-of-day columns by majority, so that one invalid cell rejects only its own row and
+  // does not change how the others are read.
   const clocks = names.filter((name) => {
     const values = valuesOf(name);
     const count = values.filter((value) => clockOf(value) !== undefined).length;
@@ -79,8 +80,8 @@ export function detectTimeColumns(
       sample,
     );
   const times = valuesOf(time);
-  // The majority decides. Few Unix times look like dates, and one mistyped date must not turn the
-  // others into Unix times.
+  // Decide by majority whether numbers are dates such as 20240131 or Unix times. Few Unix times
+  // look like dates, and one mistyped date must not turn the others into Unix times.
   const dates = times.filter((value) => digitsDate(value) !== undefined);
   const hasDigits = isInteger?.(time) !== true && dates.length > times.length / 2;
   const readable = hasDigits ? dates : times.filter(isTime);
@@ -164,7 +165,7 @@ function withClock(
       `${clock} is ${valueForMessage(row.get(clock) ?? "empty")}: expected a time such as 10:30`,
     );
   }
-  // The zone's offset may change during the day.
+  // Add the time of day in local time before converting, as the zone's offset may change that day.
   const wall = { ...ofDay, ms: midnightOf(day, form) + ofDay.ms };
   const date = form.zone === undefined || ofDay.hasZone ? wall : wallTimeToInstant(wall, form.zone);
   return { ...date, conversions: [...day.conversions, ...date.conversions] };

@@ -73,7 +73,8 @@ export async function inferPointLayout({
     for (const { document } of rows) {
       let isSampled = sample.length < SAMPLE_ROWS;
       for (const [name, value] of document) {
-        // A column such as the time of day may be empty in the first rows.
+        // Also sample a row that has a column's first value, because the first rows may leave it
+        // empty.
         isSampled ||= value !== null && sample.length < 2 * SAMPLE_ROWS && !guessed.has(name);
         if (value !== null) guessed.set(name, widenedType(guessed.get(name), value));
         if (isIntegerValue(value) && Number(value) < 0) negative.add(name);

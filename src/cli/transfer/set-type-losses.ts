@@ -75,8 +75,8 @@ async function compare(
 }
 
 /**
- * Builds the WHERE clause for a span. It omits the bounds of the first and last shard groups, which
- * are out of range for queries.
+ * Builds the WHERE clause for a time range. It omits the bounds of the first and last shard groups,
+ * which are out of range for queries.
  */
 function whereOf({ from, to }: TypeSpan): string {
   const limit = 9_223_372_036;

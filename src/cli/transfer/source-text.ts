@@ -18,7 +18,10 @@ const lineFeed = 0x0a;
 /** Decodes a chunk. Calling it without bytes flushes the decoder at the end of the input. */
 type Decode = (bytes?: Buffer) => string;
 
-/** `onEncoding` receives a description of the encoding unless it is UTF-8 by default. */
+/**
+ * Yields the input as decoded text. `onEncoding` receives a description of the encoding, unless it
+ * is the default UTF-8.
+ */
 export async function* sourceText(
   parts: AsyncIterable<Buffer>,
   encoding?: string,
@@ -95,7 +98,7 @@ function westernDecoder(onEncoding: (text: string) => void): Decode {
   const decoder = new TextDecoder("windows-1252");
   let example: string | undefined;
   return (bytes = Buffer.alloc(0)) => {
-    // Without `stream`, some versions of Node decode Latin-1 instead.
+    // Pass `stream`, without which some versions of Node decode Windows-1252 as Latin-1.
     const text = decoder.decode(bytes, { stream: true });
     const word = checkWindows1252(text, bytes);
     if (example === undefined && word !== undefined) {

@@ -45,6 +45,6 @@ function parse(line: string): { readonly document: BsonDocument; readonly isVali
       return object;
     }
   }).parse();
-  // The top-level document may itself look like a type wrapper.
+  // If the whole document was parsed as a type wrapper, return the object as it was written.
   return isDocument(value) ? { document: value, isValid } : { document: last, isValid: false };
 }

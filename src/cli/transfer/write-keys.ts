@@ -164,7 +164,8 @@ class KeySender {
 }
 
 function limitFault(piece: RedisKey, { stringBytes, writeBytes }: KeyLimits): string | undefined {
-  // splitKeyIntoPieces() puts a large element into a piece of its own.
+  // Inspect only the first element, because splitKeyIntoPieces() puts a large one into its own
+  // piece.
   const [first] = piece.parts;
   const bytes = bytesOfKey(piece);
   if (first?.kind === "string" && first.value.length > stringBytes) {

@@ -65,7 +65,8 @@ export class WriteRules {
       return [statement];
     }
     if (policy === undefined) return [];
-    // influx_inspect writes this statement for each policy, without durations.
+    // Make the policy the default only if it has a duration, because influx_inspect writes a CREATE
+    // DATABASE without durations for every policy.
     return database.define({ ...policy, name, isDefault: policy.durationNs !== undefined }, tally);
   }
 
@@ -145,7 +146,7 @@ export class MeasurementRules {
   readonly #name: string;
   readonly #groupSeconds: number;
   readonly #stored: WrittenTypes;
-  /** The seconds at which stored types begin or end, ascending. */
+  /** The Unix seconds at which a stored field's type begins or ends, in ascending order. */
   readonly #bounds: readonly number[];
   /** The types of fields, by shard group. */
   readonly #groups = new Map<number, Map<string, FieldKind>>();

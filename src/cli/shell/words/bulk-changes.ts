@@ -105,7 +105,8 @@ function requestOf(given: ParsedArguments, action: TaskAction): TaskRequest {
 
 async function dryRun(run: CommandContext, request: TaskRequest): Promise<TaskResponse> {
   const { action, filter, limit } = request;
-  // For other actions the time is the task's start time, which must not delay the dry run.
+  // Pass the time only for `move`. For other actions it is the start time, and would delay the dry
+  // run.
   const time = action === "move" ? { at: request.at, delayMs: request.delayMs } : {};
   const body = { action, filter, limit, ...time, dryRun: true };
   const started = await run.post<TaskResponse>(tasksPath, body);

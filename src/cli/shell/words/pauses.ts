@@ -20,8 +20,8 @@ async function setPaused(
     name === undefined
       ? [apiPath`topics/${topic}/${verb}`, `Topic ${topic}`]
       : [apiPath`topics/${topic}/${part}s/${name}/${verb}`, `The ${part} ${name} of ${topic}`];
-  // The API creates a missing topic or group when it is paused. In the shell, an unknown name is
-  // more likely a typo.
+  // Check that the topic or group exists. The API would create it, but in the shell an unknown name
+  // is more likely a typo.
   if (name === undefined) await checkExists(run, apiPath`topics/${topic}`);
   else if (part === "group") await checkExists(run, apiPath`topics/${topic}/groups/${name}`);
   const state = verb === "pause" ? "is paused" : "goes on";

@@ -21,7 +21,8 @@ export const tasksPath = apiPath`jobs`;
 export const tasks: BuiltinAction = (run) => listTasks(run, "task");
 export const task: BuiltinAction = (run, given) => manageTask(run, given, "task");
 
-// The former command names keep their column name, which scripts read in CSV output.
+// `jobs` and `job` are the former names of `tasks` and `task`. They still call the id column "job",
+// because scripts read it in CSV output.
 export const jobs: BuiltinAction = (run) => listTasks(run, "job");
 export const job: BuiltinAction = (run, given) => manageTask(run, given, "job");
 

@@ -132,7 +132,7 @@ function rowsOf(last: Sample, before: Sample | undefined): GroupRow[] {
     const total = now.get(keyOf(answer));
     const earlier = then?.get(keyOf(answer));
     if (total === undefined || earlier === undefined) return { answer };
-    // The totals are reset when the server restarts, so the difference can be negative.
+    // Clamp rates at 0, because the totals are reset when the server restarts.
     const rate = (name: keyof GroupRates): number =>
       Math.max(0, total[name] - earlier[name]) / seconds;
     const pace = {
