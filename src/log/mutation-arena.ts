@@ -156,7 +156,8 @@ export class MutationArena {
   }
 
   #addChunk(bytes: number): void {
-    // Keep the chunk even if it is empty, so that rewind() can find a mark that was made in it.
+    // Keep the chunk even if it is empty, so that rewind() can find a position that mark() saved in
+    // it.
     this.#full.push({ buffer: this.#current, start: this.#start, end: this.#at });
     this.#fullBytes += this.#at - this.#start;
     const regular = Math.min(chunkBytesMax, 2 * this.#current.length);

@@ -70,7 +70,7 @@ interface QueueEntry {
 export interface AppendQueueOptions {
   readonly stream: ShardStream;
   readonly clock: Clock;
-  /** Sequence of the fence that the records are written under, and the epoch it was placed in. */
+  /** The stream sequence of this writer's fence (its takeover message), and the writer's epoch. */
   readonly fence: number;
   readonly epoch: Epoch;
   /** Called in order, before the append resolves. */
@@ -163,7 +163,7 @@ export class AppendQueue {
 
   /**
    * Resolves stored appends from the front of the queue only. An append that follows an unconfirmed
-   * one may have landed in another writer's fence, where it is void.
+   * one may have landed in the sequences after another writer's fence, which readers skip.
    */
   #takeStored(): void {
     for (let oldest = this.#entries[0]; oldest !== undefined && isStored(oldest);) {

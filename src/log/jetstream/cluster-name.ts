@@ -4,7 +4,7 @@
  */
 
 /**
- * The default cluster's prefix omits the name, for compatibility with releases without cluster
+ * The default cluster's prefix omits the name, for compatibility with versions without cluster
  * names.
  */
 export const defaultClusterName = "default";

@@ -14,7 +14,8 @@ import { hostAndPort, readNatsAddress, redactNatsAddress } from "./nats-address.
 import { NATS_REQUEST_TIMEOUT_MS } from "./shard-stream.ts";
 
 /**
- * The handshake timeout, in request timeouts. It is short so that a hung server is soon skipped.
+ * The handshake timeout, as a multiple of the request timeout. It is short so that a hung server is
+ * soon skipped.
  */
 const HANDSHAKE_TIMEOUTS = 2;
 
@@ -75,7 +76,8 @@ export async function connectNats(
   const connection = await connect({
     ...access,
     maxReconnectAttempts: -1,
-    // By default the client gives up when its login is refused twice, as during a change of users.
+    // Keep reconnecting after refused logins, as during a change of users. By default the client
+    // gives up after two.
     ignoreAuthErrorAbort: true,
     reconnectTimeWait: 250,
     // An unreachable server is detected after two ping intervals.
@@ -86,7 +88,10 @@ export async function connectNats(
   return connection;
 }
 
-/** The client forgets each server that it fails to reach before its first connection. */
+/**
+ * Adds back the configured servers that the NATS client dropped because it could not reach them
+ * before its first connection.
+ */
 function restoreServers(connection: NatsConnection, servers: readonly string[]): void {
   const known = connection.getServers().map(({ listen }) => listen);
   const forgotten = servers.filter((server) => !known.includes(hostAndPort(server)));
@@ -150,7 +155,7 @@ function connectionOptionsOf(
     name: clusterPrefixOf(options),
     inboxPrefix: inboxPrefixOf(options),
     timeout: HANDSHAKE_TIMEOUTS * timeoutMs,
-    // A stack trace for each request costs more than the request.
+    // Do not capture a stack trace for each request, which would cost more than the request itself.
     noAsyncTraces: true,
   };
 }
@@ -164,15 +169,15 @@ function authenticatorOf(credentials: () => NatsCredentials) {
 }
 
 /**
- * The client does not tell TLS which IP address it connects to, so Node would compare the
- * certificate with "localhost". The client's hook for choosing a server shows the address.
+ * Builds TLS options that check the certificate against `chosenHost()`. The NATS client does not
+ * tell TLS which IP address it connects to, so Node would otherwise check for "localhost".
  */
 function tlsOptions(chosenHost: () => string, tls: NatsTls = {}) {
   const checkIdentity = (name: string, certificate: PeerCertificate): Error | undefined => {
     const problem = checkServerIdentity(name, certificate);
     const host = chosenHost();
     // A match on the host name is also accepted: discovered servers are checked against a
-    // configured server's name, and earlier releases accepted only "localhost" for an IP address.
+    // configured server's name, and earlier versions accepted only "localhost" for an IP address.
     if (problem === undefined || isIP(host) === 0) return problem;
     if (new X509Certificate(certificate.raw).checkIP(host) !== undefined) return undefined;
     const names = certificate.subjectaltname ?? "no address";

@@ -66,7 +66,7 @@ export async function ensureStream(
     const text = `Cannot open stream ${required.name}: ${String(error)}${adviceFor(error)}`;
     throw new CronosError("UNAVAILABLE", text, {
       cause: error,
-      // Retrying does not help after a permission error.
+      // `mayPass` tells callers whether a retry can help, which it cannot after a permission error.
       details: {
         stream: required.name,
         replicas: settings.replicas,
@@ -130,7 +130,7 @@ const advice: ReadonlyMap<number, string> = new Map([
 ]);
 
 function adviceFor(error: unknown): string {
-  // The package does not export the class of this error.
+  // Match the error by name, because the NATS package does not export its class.
   const isOff = isError(error) && error.name === "JetStreamNotEnabled";
   const text = isOff
     ? "add a `jetstream` block to the configuration of every server"

@@ -26,15 +26,18 @@ import type { StreamTail } from "./stream-tail.ts";
 const retryMsMax = 30_000;
 const retryDelayMs = 100;
 
-/** The records written under one fence. */
+/** The consecutive records between one fence (a writer's takeover message) and the next. */
 export interface FencedRun {
-  /** Sequence of the fence. */
+  /** The stream sequence of the fence message that starts this run of records. */
   readonly sequence: number;
   /** The index of the first record after the fence. */
   readonly nextIndex: LogIndex;
 }
 
-/** Holds the runs of a stream, oldest first, and the oldest index that has not been trimmed. */
+/**
+ * Holds a stream's runs (the records between two fences), oldest first, and the oldest index that
+ * has not been trimmed.
+ */
 export class FencedRuns {
   #runs: FencedRun[];
   #first: LogIndex;
@@ -57,7 +60,7 @@ export class FencedRuns {
     return this.#runs.length;
   }
 
-  /** Returns the run that holds the record. */
+  /** Returns the run (the records between two fences) that contains record `index`. */
   runOf(index: LogIndex): FencedRun {
     return must(
       this.#runs.findLast((run) => run.nextIndex <= index),
@@ -91,8 +94,8 @@ export class FencedRuns {
 }
 
 /**
- * Loads the runs for a reader, even if the newest fence was trimmed. Returns undefined for a new
- * stream.
+ * Loads the mapping from record indexes to sequences for a reader, even if the newest fence was
+ * trimmed. Returns undefined for a new stream.
  */
 export async function loadFencedRunsFromTail(
   stream: ShardStream,
@@ -106,7 +109,8 @@ export async function loadFencedRunsFromTail(
 }
 
 /**
- * Loads the runs by walking back from the newest fence to the oldest one that has not been trimmed.
+ * Loads the mapping from record indexes to sequences, by following the links from the newest fence
+ * to the oldest one that has not been trimmed.
  */
 export async function loadFencedRuns(
   stream: ShardStream,
@@ -123,7 +127,8 @@ export async function loadFencedRuns(
   const runs: FencedRun[] = fences.map(({ sequence, nextIndex }) => ({ sequence, nextIndex }));
   // Nothing was ever trimmed: the log starts with the first fence that was read.
   if (isFence(oldest)) return new FencedRuns(runs, must(fences[0]).nextIndex);
-  // A trimmed stream starts with a record, whose fence may have been purged.
+  // The stream was trimmed. If the oldest record's fence was purged, derive its run from the
+  // record.
   const record = decodeRecordMessage(stream, oldest);
   if (must(runs[0]).sequence !== record.fence) runs.unshift(runOfRecord(record));
   return new FencedRuns(runs, record.record.index);

@@ -23,7 +23,9 @@ const backoff = { firstMs: 20, maxMs: 1_000 };
 const aheadCountMax = 32;
 const aheadBytesMax = 16 * 1024 * 1024;
 
-/** The minimum number of messages that justifies the cost of creating a feed. */
+/**
+ * The minimum number of messages that justifies the cost of creating a MessageFeed (a bulk reader).
+ */
 const feedCountMin = 200;
 
 /**
@@ -103,13 +105,13 @@ async function* requestMessages(
 ): AsyncGenerator<StreamMessage, void, undefined> {
   const ahead: Promise<StreamMessage>[] = [];
   let asked = from;
-  // The first guess is the largest size, because no message is known yet.
+  // Assume the maximum message size until a message has been read.
   let bytesGuess = stream.dataBytesMax;
   for (let sequence = from; sequence <= to; sequence++) {
     const countMax = Math.max(1, Math.min(aheadCountMax, Math.floor(aheadBytesMax / bytesGuess)));
     while (asked <= to && ahead.length < countMax) {
       const fetching = fetchMessage(stream, clock, asked++);
-      // A reader that stops early leaves these requests behind; their errors are ignored.
+      // Suppress unhandled rejections, because a reader that stops early never awaits this request.
       fetching.catch(() => undefined);
       ahead.push(fetching);
     }

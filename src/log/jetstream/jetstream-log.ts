@@ -41,7 +41,7 @@ import type { RecordIndexAndCrc } from "./stream-tail.ts";
 import { takeOverStream } from "./take-over.ts";
 import type { WriterClaim, ClaimedStreamTail } from "./take-over.ts";
 
-/** How long close() waits for appends in doubt. */
+/** How long close() waits for appends whose outcome is still unknown. */
 const closeMsMax = 5_000;
 
 export interface StreamLogOptions {
@@ -79,7 +79,8 @@ export async function openStreamLog(options: StreamLogOptions): Promise<StreamLo
   const runs = await loadFencedRuns(stream, clock, tail.fence);
   const own = history?.newest;
   const found = own && (await compareHistory(own, { stream, clock, tail, runs }));
-  // The tail ends with our own fence, so a lagging server cannot explain the missing records.
+  // Fail if the stream lacks records that this node has. A lagging server cannot be the cause,
+  // because the reply included the fence that we just wrote.
   if (own && found === "shorter")
     throw streamEndsEarlyError(stream, own.index, endOfLog(tail).index);
   if (tail.head !== undefined && found !== "trimmed") history?.add(recordIdentityOf(tail.head));
@@ -163,8 +164,8 @@ class JetstreamLog implements StreamLog {
   }
 
   /**
-   * Appends are already durable on a quorum. This only saves the node's history, which must reach
-   * the disk before the rows do.
+   * Appends are already durable on a quorum. This only saves the identity of the node's newest
+   * record, which must reach the disk before the rows do.
    */
   async sync(): Promise<void> {
     await this.#options.history?.save();
@@ -188,8 +189,8 @@ class JetstreamLog implements StreamLog {
     if (this.#broken === undefined) return;
     if (isPermanentFailure(this.#broken)) throw this.#broken;
     const { stream, clock, random } = this.#options;
-    // Reuse the claim across attempts, so that we recognize a fence from an attempt with an unknown
-    // outcome.
+    // Reuse the same writer id across attempts, so that we recognize a fence from an attempt with
+    // an unknown outcome.
     this.#claim ??= {
       epoch: this.#options.epoch,
       writer: random.bytes(writerIdBytes),
@@ -242,7 +243,7 @@ class JetstreamLog implements StreamLog {
     const crc = this.#headCrc;
     const { stream } = this.#options;
     const message = await stream.get(this.#runs.sequenceOf(this.head), "leader");
-    // Only records carry a fence number; fences and fillers have 0.
+    // Decode the message only if it is a record. Other messages have 0 in their `fence` field.
     return (
       message !== null && message.fence > 0 && decodeRecordMessage(stream, message).crc === crc
     );

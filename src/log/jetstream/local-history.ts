@@ -67,7 +67,8 @@ export async function compareHistory(
   const { stream, clock, tail, runs } = seen;
   const end = endOfLog(tail);
   if (end.index < own.index) {
-    // Lag cannot explain this: a server that has a later fence would also have the record.
+    // Fail if the stream has a fence that is newer than the missing record. A server that only lags
+    // would lack that fence too.
     if (tail.fenceSequence > (own.fence ?? Infinity))
       throw streamEndsEarlyError(stream, own.index, end.index);
     return "shorter";

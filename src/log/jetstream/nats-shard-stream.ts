@@ -33,7 +33,8 @@ import type { ShardStreamSettings } from "./stream-config.ts";
 const headerBytesMax = 256;
 
 /**
- * The publish timeout, in request timeouts. It is longer because a publish waits for replication.
+ * The publish timeout, as a multiple of the request timeout. It is longer because a publish waits
+ * for replication.
  */
 const PUBLISH_TIMEOUTS = 2;
 

@@ -55,8 +55,8 @@ export class MessagePartStore {
    * rejects.
    */
   async store(sequence: number, data: Uint8Array): Promise<Buffer | PublishOutcome> {
-    // An earlier attempt may already have published the reference, so this attempt must not report
-    // a refusal.
+    // Reuse the reference from an earlier attempt. It may already have been published, so this
+    // attempt must not report a refusal.
     const reference = this.#references.get(data);
     if (reference !== undefined) return reference;
     let stream: ShardStream;
@@ -128,7 +128,7 @@ export class MessagePartStore {
       this.#bytes = state.bytes;
       return state;
     } catch (error) {
-      // The stream may have been deleted or lost, and must be created again then.
+      // Forget the stream, so that the next use recreates it if it was deleted or lost.
       this.#stream = undefined;
       this.#existed = undefined;
       throw error;

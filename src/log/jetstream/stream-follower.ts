@@ -62,7 +62,7 @@ interface FollowPosition {
   before: StreamRecord | undefined;
 }
 
-/** Records arrive when they are committed, and are never withdrawn. */
+/** Reads the committed records of a log that another node writes. They are never rolled back. */
 export class StreamFollower {
   readonly #options: StreamFollowerOptions;
   #from: LogIndex;
@@ -141,8 +141,8 @@ export class StreamFollower {
     const { sequence } = place;
     const looked = stream.state().then(({ lastSequence }) => {
       this.#endAtQuiet = lastSequence;
-      // Either messages that we read were lost, or this server is lagging. A new search determines
-      // which.
+      // If the stream ends before our position, search for that position again, to learn whether
+      // messages were lost or this server is lagging.
       this.#mustFind ||= lastSequence < sequence - 1;
     });
     // The check runs in the background, and a failure can be ignored because it reveals nothing
@@ -156,8 +156,8 @@ export class StreamFollower {
   }
 
   /**
-   * Runs the search but stops waiting on close(). A takeover waits for the follower to stop, and
-   * the search can take as long as an election.
+   * Searches for the start position, but stops waiting on close(). A takeover waits for the
+   * follower to stop, and the search can take as long as an election.
    */
   #findUnlessClosed(): Promise<FollowPosition | undefined> {
     return new Promise((resolve, reject) => {
@@ -246,7 +246,8 @@ function follow(
   if (place.fence > 0 && sequence < place.fence + fenceSpan) return undefined;
   if (isFence(message)) {
     const fence = decodeFenceMessage(stream, message);
-    // The log continues an existing database, whose earlier rows must be copied from another node.
+    // If the stream starts after the wanted record, as for a migrated database, report the record
+    // as trimmed, so that the earlier rows are copied from another node.
     if (fence.headSequence === 0 && fence.nextIndex > place.index) {
       throw trimmed(stream, place.index, fence.nextIndex);
     }

@@ -47,7 +47,7 @@ export function endOfLog({ head, fence }: Pick<StreamTail, "head" | "fence">): R
   return { index: (fence?.nextIndex ?? 1) - 1, crc: fence?.headCrc ?? 0 };
 }
 
-/** Reads the tail as it is now. Throws CORRUPTION, UNAVAILABLE. */
+/** Reads the stream's newest record and newest fence. Throws CORRUPTION or UNAVAILABLE. */
 export async function readTail(stream: ShardStream, clock: Clock): Promise<StreamTail> {
   const { firstSequence, lastSequence } = await stream.state();
   const bounds = { firstSequence, lastSequence };
@@ -94,7 +94,7 @@ function verifyRecords(stream: ShardStream, newest: readonly StreamMessage[]): S
   let head: StreamRecord | undefined;
   const fence = newest.at(-1)?.fence ?? 0;
   for (const message of newest) {
-    // Skip any void sequences of the fence that reach into these messages.
+    // Skip the sequences directly after the fence, which never hold records.
     if (message.sequence < fence + fenceSpan) continue;
     const record = decodeRecordMessage(stream, message);
     const problem = head === undefined ? undefined : recordChainProblem(record, head);

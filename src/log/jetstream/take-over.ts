@@ -24,7 +24,7 @@ import type { ShardStream } from "./shard-stream.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";
 import type { RecordIndexAndCrc, StreamTail } from "./stream-tail.ts";
 
-/** A cluster that lost its leader has a new one within 10 s. */
+/** The timeout of a takeover. It leaves room for NATS leader elections, which take up to 10 s. */
 const takeOverMsMax = 30_000;
 /**
  * The delay between attempts. The maximum bounds how long a takeover stays paused after an
@@ -34,10 +34,10 @@ const backoff = { firstMs: 20, maxMs: 250 };
 
 export interface WriterClaim {
   readonly epoch: Epoch;
-  /** A random id that is unique to this claim, by which the writer recognizes its fence. */
+  /** A random id that is unique to this takeover, by which the writer recognizes its fence. */
   readonly writer: Uint8Array;
   /**
-   * If set, another writer's fence after this sequence fails the claim, even without a higher
+   * If set, another writer's fence after this sequence fails the takeover, even without a higher
    * epoch.
    */
   readonly expectedFence: number | undefined;

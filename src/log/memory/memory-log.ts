@@ -115,7 +115,7 @@ export class MemoryLog implements Log {
     return this.#read(from, this.head);
   }
 
-  /** A record in memory is as durable as it will ever be. */
+  /** Does nothing, because an in-memory log has no disk to sync. */
   async sync(): Promise<void> {}
 
   async trim(before: LogIndex): Promise<void> {

@@ -22,7 +22,7 @@ import { verifySegments } from "./verify-segments.ts";
 import type { LogProblem, SegmentReport } from "./verify-segments.ts";
 
 export interface LogTruncationPlan {
-  /** The reason for the cut, as a sentence without a final period. */
+  /** The reason for truncating the log, as a sentence without a final period. */
   readonly reason: string;
   /** The range of lost records, or undefined if the store already has them all. */
   readonly lost: { readonly first: number; readonly last: number | undefined } | undefined;
@@ -68,7 +68,8 @@ export async function planLogTruncation(
   if (damage !== undefined) {
     const { file, offset, problem, after } = damage;
     const reason = `Log file ${file} is corrupt at offset ${offset}: ${problem}`;
-    // How many records are lost at the end is known only from the store or the file `end`.
+    // Leave the end of the lost range open, unless the store or the `end` file knows of later
+    // records.
     const lost = lostRecords(Math.max(after, appliedIndex), newest > after ? newest : undefined);
     return { reason, lost, at: { file, offset }, appliedIndex };
   }

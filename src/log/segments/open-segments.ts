@@ -19,7 +19,7 @@ import type { SegmentTail } from "./segment-tail.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 import type { SegmentWriterOptions } from "./segment-writer.ts";
 
-/** The torn end that was cut when the log was opened. */
+/** A partly written end of the log, left by a crash and truncated when the log was opened. */
 export interface TornTail {
   readonly file: string;
   readonly offset: number;
@@ -92,7 +92,8 @@ export async function findNewestSegment(
     const path = `${directory}/${segmentName(firstIndex)}`;
     const tail = await readTailOfSegmentFile(disk, { path, firstIndex, bodyBytesMax });
     if (tail !== undefined) return { path, firstIndexes, tail };
-    // The process died while it began this segment; nothing was ever written to it.
+    // Remove a segment without a header: the process died while creating it, so it has no records.
+    // If it is the only segment of a trimmed log, report corruption instead.
     if (firstIndexes.length === 1 && firstIndex !== 1) {
       throw segmentCorruptionError(path, 0, "the only segment has no header");
     }

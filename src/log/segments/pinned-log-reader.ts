@@ -164,8 +164,8 @@ function scannerFrom(file: DiskFile, salt: Buffer, start: ScanStart): SegmentSca
 }
 
 /**
- * Distinguishes the end of the log from damage. After damage, a later write mark declares records
- * durable that could not be read.
+ * Returns whether reading stopped at the end of the log, and not at damage. It is damage if a later
+ * write's header says that the unreadable records were durable.
  */
 async function isEnd(
   file: DiskFile,

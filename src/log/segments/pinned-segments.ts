@@ -26,7 +26,7 @@ export class PinnedSegments {
     this.directory = parts.directory;
   }
 
-  /** First indexes of the segments that are held, ascending. */
+  /** The first record index of each open segment, in ascending order. */
   get indexes(): number[] {
     return [...this.#files.keys()].sort((a, b) => a - b);
   }

@@ -3,8 +3,8 @@
  * recovery.
  *
  * Only one disk write is in flight at a time. Records that arrive meanwhile share the next write,
- * except in fsync-mode every_event. Each write starts with a mark and is recovered either
- * completely or not at all (segment-format.ts).
+ * except in fsync-mode every_event. Each write starts with a header (its write mark) and is
+ * recovered either completely or not at all (segment-format.ts).
  *
  *   open ──> writable ── a write or sync fails ──> broken ── recover() ──> writable
  *                └─────────── close() ──> closed <──────────────┘
@@ -95,7 +95,10 @@ export class SegmentAppender {
   #broken: CronosError | undefined;
   #recovering: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
-  /** Whether records have been written since opening, so that close() must add a final mark. */
+  /**
+   * Whether records have been written since opening, so that close() must add a final write mark (a
+   * write header that declares them durable).
+   */
   #needsClosingMark = false;
 
   constructor(
@@ -222,8 +225,8 @@ export class SegmentAppender {
     try {
       if (this.#writer.offset > segmentHeaderBytes) await this.#roll();
     } catch {
-      // No record was lost, but a leftover segment file would hide later writes to the current
-      // segment.
+      // Remove the unfinished segment file, which would hide later writes to the current segment.
+      // No record was lost.
       await this.#repair().catch((error: unknown) => this.#break(error));
     }
     for (const resolve of waiting) resolve();
@@ -317,7 +320,7 @@ export class SegmentAppender {
     const synced = { position: this.#head, offset: writer.offset };
     const startMs = this.#components.clock.monotonic();
     await writer.sync();
-    // A new segment may have begun meanwhile, and this offset means nothing there.
+    // Record the synced offset only if the log has not moved on to a new segment in the meantime.
     if (writer === this.#writer) this.#synced = synced;
     this.#reportSynced(startMs);
   }
@@ -399,7 +402,7 @@ export class SegmentAppender {
     }
   }
 
-  /** Makes everything durable and ends the log with a mark that records this. */
+  /** Syncs the log, and ends it with an empty write whose header declares all records durable. */
   async #finish(): Promise<void> {
     if (!this.#needsClosingMark) return;
     if (this.#isPeriodic) await this.#sync();
@@ -407,7 +410,8 @@ export class SegmentAppender {
       await this.#writer.write([this.#markFor(writeMarkBytes)], writeMarkBytes);
       if (this.#isPeriodic) await this.#writer.sync();
     } catch {
-      // The mark is an additional protection; all records are durable without it.
+      // Ignore the error: the closing write only helps to detect damage, and all records are
+      // durable.
     }
   }
 }

@@ -54,7 +54,7 @@ export interface SegmentHeader {
   readonly salt: Buffer;
   /** The position of the last record before this segment. */
   readonly before: LogPosition;
-  /** Whether the file `end` existed. */
+  /** Whether the log had an `end` file (log-end.ts) when this segment was created. */
   readonly hasEnd: boolean;
 }
 
@@ -65,7 +65,7 @@ export interface WriteMark {
   readonly chain: number;
 }
 
-/** A write mark and its file offset. */
+/** A write mark (the header that starts each write to a segment) and its file offset. */
 export interface WriteMarkAtOffset {
   readonly offset: number;
   readonly mark: WriteMark;
@@ -135,7 +135,7 @@ export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | string {
   };
 }
 
-/** Creates the mark for `offset` of the segment with this salt. */
+/** Encodes a write's header. Its checksum includes the file offset and the segment's salt. */
 export function encodeWriteMark({ offset, mark }: WriteMarkAtOffset, salt: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(writeMarkBytes);
   markTag.copy(bytes, 4);
@@ -148,8 +148,8 @@ export function encodeWriteMark({ offset, mark }: WriteMarkAtOffset, salt: Buffe
 }
 
 /**
- * Decodes the mark at `bytes[at]`, whose file offset is `place.offset`. Returns undefined if it is
- * invalid.
+ * Decodes the write mark at `bytes[at]`, whose file offset is `place.offset`. Returns undefined if
+ * it is invalid.
  */
 export function decodeWriteMark(
   bytes: Buffer,
@@ -170,7 +170,9 @@ export function decodeWriteMark(
   };
 }
 
-/** Finds the first mark at or after `bytes[at]`. `place.start` is the file offset of `bytes`. */
+/**
+ * Finds the first write mark at or after `bytes[at]`. `place.start` is the file offset of `bytes`.
+ */
 export function findWriteMark(
   bytes: Buffer,
   at: number,

@@ -1,6 +1,7 @@
 /**
- * Reads a segment file write by write, verifying marks, checksums and the chain, and reports where
- * and why the scan stops. segment-tail.ts decides whether a bad write is a torn tail or corruption.
+ * Reads a segment file write by write, verifying write headers and chained checksums, and reports
+ * where and why the scan stops. segment-tail.ts decides whether a bad write is a torn tail or
+ * corruption.
  *
  * Record bodies stay valid, because the read buffers are never reused.
  */
@@ -28,10 +29,10 @@ export interface ScanEnd {
 
 export interface ScanFault {
   readonly kind: "fault";
-  /** The file offset of the unreadable mark or record. */
+  /** The file offset of the unreadable write header or record. */
   readonly offset: number;
   /**
-   * The start of the write that contains the fault. `writeEnd` is its end according to its mark.
+   * The start of the write that contains the fault. `writeEnd` is its end according to its header.
    */
   readonly writeOffset: number;
   readonly writeEnd: number;

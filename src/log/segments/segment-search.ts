@@ -1,7 +1,7 @@
 /**
- * Finds marks in a segment without reading it from the start: the last ones, when a log is opened,
- * and the one at or before an index, when a reader starts there. See segment-format.ts for why a
- * mark can be recognized anywhere.
+ * Finds write marks (the header of each write) in a segment without reading it from the start: the
+ * last ones, when a log is opened, and the one at or before an index, when a reader starts there.
+ * See segment-format.ts for why a mark can be recognized anywhere.
  */
 import type { DiskFile } from "../../ports/disk.ts";
 import { findWriteMark, writeMarkBytes, segmentHeaderBytes } from "./segment-format.ts";
@@ -14,18 +14,23 @@ const tailWindowBytes = 4 * 1024 * 1024;
 /** The read size for one probe of the binary search, which covers a few typical writes. */
 const probeWindowBytes = 256 * 1024;
 
-/** The marks at the end of a segment, before verification. */
+/**
+ * The write marks (write headers) found near the end of a segment. Their writes are not verified
+ * yet.
+ */
 export interface TailMarks {
-  /** The last mark of the file. */
+  /** The header of the last write in the file. */
   readonly last: WriteMarkAtOffset;
-  /** The earliest mark of the window in which the search ended. */
+  /**
+   * The write header at which to start scanning: the first one in the last block that was searched.
+   */
   readonly from: WriteMarkAtOffset;
 }
 
 /**
- * Searches backward from `size` for the last mark, and then for an earlier write that the last mark
- * declares durable. A scan from that write covers at least one record and everything that may be
- * torn. If `from` is undefined, the segment must be scanned from its header.
+ * Searches backward from `size` for the last write mark, and then for an earlier write that the
+ * last mark declares durable. A scan from that write covers at least one record and everything that
+ * may be torn. If `from` is undefined, the segment must be scanned from its header.
  */
 export async function findTailMarks(
   file: DiskFile,
@@ -36,7 +41,7 @@ export async function findTailMarks(
   let end = size;
   while (end > segmentHeaderBytes) {
     const start = Math.max(segmentHeaderBytes, end - tailWindowBytes);
-    // The overlap finds marks that lie across two windows.
+    // Read slightly past the window's end, to find a write header that straddles two windows.
     const window = await readWindow(file, start, Math.min(size, end + writeMarkBytes - 1));
     const marks = marksIn(window, { start, salt });
     last ??= marks.at(-1);
@@ -50,8 +55,8 @@ export async function findTailMarks(
 }
 
 /**
- * Binary-searches between the offsets `low` and `high` for a mark at most about `distanceMax` bytes
- * before record `index`. Returns undefined if the scan should simply start at `low`.
+ * Binary-searches between the offsets `low` and `high` for a write mark at most about `distanceMax`
+ * bytes before record `index`. Returns undefined if the scan should simply start at `low`.
  */
 export async function findWriteMarkBeforeIndex(
   file: DiskFile,
@@ -78,7 +83,7 @@ export async function findWriteMarkBeforeIndex(
   return found;
 }
 
-/** Finds the first mark that begins at or after `start` and before `end`. */
+/** Finds the first write mark that begins at or after `start` and before `end`. */
 export async function findFirstWriteMark(
   file: DiskFile,
   range: { readonly start: number; readonly end: number; readonly salt: Buffer },

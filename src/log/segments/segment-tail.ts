@@ -36,9 +36,9 @@ export interface SegmentTail {
   /** The file offset of the next write. */
   readonly offset: number;
   /**
-   * The first write that no mark declares durable, or `offset` if there is none. The last write is
-   * always included, even if it is only the mark from close(), because losing it would leave a hole
-   * that hides all later writes.
+   * The first write that no later write header declares durable, or `offset` if there is none. The
+   * last write is always included, even if it is only the empty write from close(), because losing
+   * it would leave a hole that hides all later writes.
    */
   readonly unsure: ScanStart;
   /** The size of the file, including the preallocated space after `offset`. */

@@ -83,7 +83,7 @@ export class SegmentWriter {
     const { directory, path, header } = place;
     const file = await open(disk, path, options);
     try {
-      // A failed rollover may have left a file with this name.
+      // Empty the file, because a failed attempt to start this segment may have left data in it.
       await file.truncate(0);
       await file.write([encodeSegmentHeader(header)], 0);
       await file.sync();
@@ -188,7 +188,7 @@ export class SegmentWriter {
     await this.#file.close();
   }
 
-  /** Allocates space in the background when less than half a step is left. */
+  /** Preallocates more space in the background when less than half of one increment is left. */
   #preallocate(): void {
     if (this.#step !== undefined || this.#stepFailed) return;
     if (this.#allocatedEnd - this.#offset >= this.#stepBytes / 2) return;
@@ -220,8 +220,8 @@ export class SegmentWriter {
       this.#allocatedEnd = end;
       this.#stepBytes = Math.min(2 * this.#stepBytes, stepBytesMax);
     } catch {
-      // Allocating ahead is only an optimization. If the disk is full, the write that needs the
-      // space fails.
+      // Stop preallocating, which is only an optimization. If the disk is full, a later write
+      // reports it.
       this.#stepFailed = true;
     }
   }

@@ -43,7 +43,7 @@ export class SparseIndex {
 
   /** Returns the entries around the write that holds record `index`. */
   around(index: number): { readonly before?: ScanStart; readonly after?: ScanStart } {
-    // An entry's index is that of the last record before its write.
+    // Search for `index - 1`, because an entry holds the index of the last record before its write.
     const at = this.#countUpTo(index - 1);
     const before = this.#entries[at - 1];
     const after = this.#entries[at];

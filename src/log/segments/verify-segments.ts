@@ -2,8 +2,8 @@
  * Verifies every checksum of a segment log without modifying it, for `cronosdb inspect` and
  * backups. The log may be in use, although a concurrent write can look like a torn tail.
  *
- * After a fault, verification resumes at the next mark, so one flipped bit is reported as one
- * problem.
+ * After a fault, verification resumes at the next write's header, so one flipped bit is reported as
+ * one problem.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
@@ -36,7 +36,7 @@ export interface SegmentReport {
   readonly bytesWritten: number;
   /** The size of a write torn by a crash. This is not corruption; opening the log removes it. */
   readonly tornTailBytes: number;
-  /** The header says that the file `end` is there (log-end.ts). */
+  /** Whether the segment's header says that the log has an `end` file (log-end.ts). */
   readonly hasEnd: boolean;
   readonly problems: readonly LogProblem[];
 }
@@ -135,7 +135,8 @@ class SegmentVerification {
       this.#report(String(error.details["problem"]));
       return undefined;
     }
-    // The process died while it began this segment: opening the log removes it.
+    // A last segment without a header is not corrupt: the process died while creating it, and
+    // opening the log removes it.
     if (this.#isLast && bytes <= segmentHeaderBytes) this.#tornTailBytes = bytes;
     else this.#report("there is no header");
     return undefined;
