@@ -12,7 +12,8 @@
 const DIRECT_BYTES_MAX = 2048;
 const FAST_MS = 0.5;
 /**
- * Direct writes start after this many net fast writes, and stop after this many net slow writes.
+ * The score at which direct writes start. A fast write adds 1 and a slow write subtracts 1; direct
+ * writes stop at 0.
  */
 const TRUST_MAX = 8;
 /** A single write that takes this long disables direct writes immediately. */

@@ -54,7 +54,7 @@ async function withDescriptorAlias<T>(
   const opened = await fs.open(directory, "r");
   try {
     const alias = `/proc/self/fd/${opened.fd}`;
-    // Without this check, a missing /proc would look like a missing socket.
+    // Check that the /proc path exists, or a missing /proc would look like a missing socket.
     await fs.access(alias);
     return await use(alias);
   } finally {

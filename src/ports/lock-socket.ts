@@ -46,8 +46,8 @@ async function listen(directory: string, name: string): Promise<() => Promise<vo
       // worker.
       server.listen({ path, exclusive: true }, resolve);
     });
-    // A process without permission to connect assumes that the holder is alive. Some file systems
-    // have no modes.
+    // Restrict the socket to its owner. This is safe, because a process that may not connect
+    // assumes that the holder is alive. Ignore errors, because some file systems have no modes.
     await fs.chmod(join(directory, name), privateFileMode).catch(() => {});
   });
   server.unref();

@@ -12,7 +12,7 @@ import * as promises from "node:timers/promises";
 import { promisify } from "node:util";
 import { runInNewContext } from "node:vm";
 
-/** A handle for a pending sleep. */
+/** A handle for cancelling a timer that sleep() has started. */
 export interface SleepHandle {
   /** Cancels the wake-up. Does nothing if it has already happened. */
   cancel(): void;

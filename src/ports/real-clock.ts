@@ -91,7 +91,8 @@ export class RealClock implements Clock {
     const now = this.#wallTime();
     const wake = untraced(() => this.#wake());
     if (due <= now) {
-      // This keeps the process alive, but only for one tick.
+      // The timer is already due, so wake in the next tick. The process is kept alive only until
+      // then.
       let isCancelled = false;
       onNextTick(() => {
         if (!isCancelled) wake();
@@ -121,7 +122,7 @@ export class RealClock implements Clock {
         fire();
       }
     } finally {
-      // A timer that throws must not stop the others.
+      // Schedule the next wake-up even if a timer has thrown, so that the other timers still fire.
       this.#arm();
     }
   }

@@ -6,7 +6,10 @@ import { systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import { currentPlatform } from "./platform.ts";
 
-/** macOS limits socket paths to 103 bytes, and the names below the temporary directory need 35. */
+/**
+ * The longest usable path of a temporary directory. macOS limits socket paths to 103 bytes, and the
+ * names inside the directory need 35.
+ */
 const TEMPORARY_BYTES_MAX = 64;
 
 /**
@@ -30,7 +33,10 @@ export function createPrivateTempDirectory(parents = tempDirectoryCandidates()):
   );
 }
 
-/** Containers with a read-only root file system still have a writable /dev/shm. */
+/**
+ * Lists the possible parents of a temporary directory. They include /dev/shm, which is writable
+ * even in containers with a read-only root file system.
+ */
 function tempDirectoryCandidates(): string[] {
   if (currentPlatform().hasNamedPipes) return [tmpdir()];
   const places = [tmpdir(), "/tmp", "/dev/shm"];

@@ -57,7 +57,7 @@ export async function lockDirectory(
   directory: string,
   { warn, listen = listenOnLockSocket }: LockOptions = {},
 ): Promise<() => Promise<void>> {
-  // The program may change its working directory before it releases the lock.
+  // Use an absolute path, because the working directory may change before the lock is released.
   const path = join(resolve(directory), "LOCK");
   // Check before writing anything, so that a live holder is reported even on a read-only or full
   // disk.

@@ -35,7 +35,7 @@ export class RealDisk implements Disk {
     return {
       read: (into, position) => readAllNow(descriptor, into, position),
       write: (bytes, position) => {
-        // After close(), another file may have reused the descriptor.
+        // Refuse access after close(), because another file may have reused the descriptor.
         if (isClosed) throw closedError(path);
         writeAllNow(descriptor, bytes, position);
       },
@@ -58,7 +58,8 @@ export class RealDisk implements Disk {
 
   async makeDirectory(path: string): Promise<void> {
     const made = await makeMissing(paths.resolve(path));
-    // An existing directory may have been created a moment ago by a script that did not sync it.
+    // Sync the directory and its parent even if it existed, because a script may have just created
+    // it without syncing.
     const above = paths.dirname(paths.resolve(made ?? path));
     for (let each = paths.resolve(path); ; each = paths.dirname(each)) {
       await this.syncDirectory(each).catch(throwUnlessUnreadable);
@@ -249,7 +250,8 @@ class RealFile implements DiskFile {
 }
 
 /**
- * An account that may write to a directory may not be allowed to read it, and then cannot sync it.
+ * Rethrows a directory sync error, unless it is for lack of read permission. An account may be
+ * allowed to write to a directory that it cannot open for syncing.
  */
 function throwUnlessUnreadable(error: unknown): void {
   const code = systemErrorCode(error);

@@ -55,7 +55,7 @@ export class SimulatedClock implements Clock {
   }
 
   onSetBack(notice: () => void): Timer {
-    // Wrapped, so that the same function can be added twice.
+    // Wrap the callback, so that the set can hold the same function twice.
     const watch = (): void => notice();
     this.#watches.add(watch);
     return { cancel: () => this.#watches.delete(watch) };

@@ -50,7 +50,7 @@ export class SimulatedFileData {
   readonly #seen = new Image();
   #durable = new Image();
   /**
-   * The pending changes, oldest first. The first is always unsynced, as settled ones move to
+   * The pending changes, oldest first. The first is always unsynced, as synced ones move to
    * #durable.
    */
   #changes: FileChange[] = [];

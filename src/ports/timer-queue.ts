@@ -79,7 +79,8 @@ export class TimerQueue {
     this.#cancelledCount++;
     if (this.#heap.length < compactSizeMin) return;
     if (this.#cancelledCount * 2 <= this.#heap.length) return;
-    // A sorted array is a heap.
+    // Rebuild the heap by dropping cancelled timers and sorting, since a sorted array is a valid
+    // heap.
     this.#heap = this.#heap.filter((entry) => entry.fire !== undefined);
     this.#heap.sort((a, b) => (isBefore(a, b) ? -1 : 1));
     this.#cancelledCount = 0;

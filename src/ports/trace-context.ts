@@ -90,7 +90,7 @@ export interface RequestSpan {
   within<T>(run: () => T): T;
 }
 
-/** Starts the span of a request; `startTime` is a spanTime(). */
+/** Starts the tracing span of a request. `startTime` must come from spanTime(). */
 export function startRequestSpan(
   name: string,
   options: Pick<SpanOptions, "attributes" | "startTime">,
