@@ -127,7 +127,8 @@ export class ClusterServer {
     if (await this.retire()) await sleep(this.#options.parts.clock, HANDOVER_GRACE_MS);
     const closed = this.#ports.close();
     await Promise.all([backupsStopped, node.close()]);
-    // A client that does not close its connection would keep the port open.
+    // Drop the remaining connections, because a client that stays connected would keep the port
+    // open.
     this.#ports.dropConnections();
     await closed;
   }

@@ -1,6 +1,6 @@
 /**
- * Implements `cronosdb serve --detach`, and the alignment of shards at shutdown that prepares for
- * it.
+ * Implements `cronosdb serve --detach`, which makes a cluster node standalone. To prepare for that,
+ * a stopping node brings its shards to the same point in time.
  */
 import { connectNode } from "../cluster/connect-node.ts";
 import { detachNode } from "../engine/open/leave-cluster.ts";
@@ -33,7 +33,7 @@ export async function detachFromCluster(config: ServerConfig, parts: Parts): Pro
 export async function alignShardsAtShutdown(config: ServerConfig, parts: Parts): Promise<void> {
   const { connect, ...options } = optionsOf(config, parts);
   await withStoppedShards(config.dataDir, options, async (shards) => {
-    // A shard that still has a local log was stopped before it had joined the cluster.
+    // Do nothing if a shard still has a local log, as it was stopped before it joined the cluster.
     if (connect === undefined || shards.some(({ isAlone }) => isAlone)) return;
     await alignShards(shards, { ...options, connect, patienceMs: config.cluster?.alignMs });
   });

@@ -8,7 +8,7 @@ export function listenError(name: string, address: ListenAddress, thrown: unknow
   const text = formatListenAddress(address);
   const reason = error.message.includes("EADDRINUSE")
     ? "another process uses this port"
-    : // The gRPC listener does not report the cause.
+    : // Name both likely causes, because the gRPC listener does not report which one applies.
       error.code === "UNAVAILABLE"
       ? "another process uses this port, or the address is not this machine's"
       : error.message;

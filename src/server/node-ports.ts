@@ -55,7 +55,8 @@ export class NodePorts {
   }
 
   /**
-   * Opens all enabled ports, through `shared` where it returns an opener. Rejects with UNAVAILABLE.
+   * Opens all enabled ports. `shared` supplies the open function for ports that several processes
+   * share. Rejects with UNAVAILABLE.
    */
   static async open(
     config: ServerConfig,

@@ -35,7 +35,8 @@ export class ProbePort {
 
   constructor(address: PortAddress | undefined, options: ProbeResponderOptions) {
     this.#options = options;
-    // With port 0, no probe can know the port before the ready line is printed.
+    // Do not bind port 0 early, because no probe can know the chosen port before the server is
+    // ready.
     this.#address = address?.port === 0 ? undefined : address;
     this.#timer = options.clock.after(PROBE_RESPONDER_DELAY_MS, () => this.#becomeSlow());
   }
@@ -60,7 +61,8 @@ export class ProbePort {
   };
 
   /**
-   * Returns an opener for the port if it is already bound. Otherwise the listener binds it itself.
+   * Returns a function with which the HTTP listener takes over the bound port, or undefined if the
+   * listener must bind the port itself.
    */
   async handOver(): Promise<OpenPort | undefined> {
     if ((await this.#claim()) === undefined) return undefined;
@@ -69,7 +71,7 @@ export class ProbePort {
     };
   }
 
-  /** Frees the port for a server that opens it and calls admit(). */
+  /** Closes the port, so that a server can bind it itself and pass its connections to admit(). */
   async release(): Promise<void> {
     const closed = (await this.#claim())?.close();
     this.#responder?.close();

@@ -38,7 +38,7 @@ export function probeResponder(options: ProbeResponderOptions): ProbeResponder {
     });
     response.end(isText ? body : JSON.stringify(body));
   });
-  // Sockets from the supervisor are paused.
+  // Resume each socket, because sockets that the supervisor passes on arrive paused.
   server.on("connection", (socket: Socket) => socket.resume());
   const secured = tls && new TlsConnections(server, { tls, clock });
   const sockets = new Set<Socket>();
@@ -67,7 +67,7 @@ function responseTo(
   const [path] = withoutPrefix(url, prefix).split("?", 1);
   const reason = `The server is ${phase}`;
   if (path === "/health/live") return [200, `${phase}\n`];
-  // Scripts wait for a 200 from this path before they connect.
+  // Return 503 for /health, because scripts take a 200 as the signal that they can connect.
   if (path === "/health") return [503, `${phase}\n`];
   if (path === "/health/ready") return [503, { ready: false, reason }];
   return [503, { error: { code: "UNAVAILABLE", message: reason } }];

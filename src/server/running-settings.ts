@@ -29,7 +29,7 @@ export interface RunningSettingsParts {
   };
 }
 
-/** A certificate and its key change together, or not at all. */
+/** The TLS settings, which a reload changes together, because a certificate must match its key. */
 const tlsNames: readonly SettingName[] = ["tls-cert", "tls-key", "tls-ca"];
 
 export class RunningSettings {

@@ -68,7 +68,8 @@ async function diskOf(path: string): Promise<Pick<ServerStatus, "disk">> {
 
 function memory(): ServerStatus["memory"] {
   const { rss: residentBytes, heapUsed: heapBytes } = process.memoryUsage();
-  // Without a memory limit, constrainedMemory() returns 0 or more than the machine has.
+  // Use the process's memory limit if there is one. Without a limit, constrainedMemory() returns 0
+  // or more than the machine has.
   const totalBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
   return { residentBytes, heapBytes, totalBytes };
 }

@@ -176,7 +176,10 @@ export interface JoinedShards {
   readonly oldReads?: RespStaleReads | undefined;
   readonly relayLink: RelayLink;
   readonly control: ShardControl;
-  /** Returns the opener of a port that all processes share, or undefined for any other port. */
+  /**
+   * Returns the function that opens a port that all processes share, or undefined for any other
+   * port.
+   */
   sharedPort(name: ListenerName): OpenPort | undefined;
   /** Collects the request metrics of the other processes, and returns their connection counts. */
   others(): Promise<readonly Readonly<Record<string, number>>[]>;
@@ -260,7 +263,8 @@ export class Server {
     const started: string[] = [];
     const info = (message: string): void => void started.push(message);
     const engine = await parts.openEngine(given, { metrics, warn, info });
-    // A node of a cluster opens the database again for each role, and there may have been reloads.
+    // Prefer the reloaded settings, because a cluster node starts a new Server after each role
+    // change.
     const config = parts.settings?.config ?? given;
     if (config !== given) engine.changeSettings(config.engine);
     let protection: PasswordProtection;

@@ -43,6 +43,6 @@ function parseHost(text: string): AllowedHost | undefined {
   if (wildcard === "*") return { name: wildcard, port };
   const url = `http://${name}`;
   const hostname = URL.canParse(url) ? new URL(url).hostname : "*";
-  // URL decodes %2a to "*", which must not become a wildcard.
+  // Reject a "*" in the parsed name: URL decodes %2a to "*", which must not become a wildcard.
   return hostname.includes("*") ? undefined : { name: wildcard + hostname, port };
 }

@@ -36,7 +36,7 @@ export const clusterSettings = {
   },
   "cluster-align-timeout": {
     form: "duration",
-    // Docker kills a container that takes more than 10 s to stop.
+    // The default is short, because Docker kills a container that takes more than 10 s to stop.
     default: "4s",
     help: "How long a stopping node reads the logs to bring its shards to the same point in time",
     check: durationCheck(1_000, 3_600_000),

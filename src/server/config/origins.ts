@@ -14,6 +14,7 @@ function parseOrigin(text: string): string | undefined {
   if (text === "*") return text;
   if (!/^[a-z][a-z0-9+.-]*:\/\/[^/?#@*]+\/?$/i.test(text) || !URL.canParse(text)) return undefined;
   const { origin, protocol, host } = new URL(text);
-  // Browser extensions have their own schemes, for which URL.origin is "null".
+  // Build the origin by hand for schemes such as those of browser extensions, where URL gives
+  // "null".
   return origin === "null" ? `${protocol}//${host}` : origin;
 }

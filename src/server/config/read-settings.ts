@@ -38,7 +38,7 @@ export function readSettings(sources: SettingSources): LoadedSettings {
     readEnvironment(sources.environment),
     readFlags(sources.flags),
   ];
-  // Every row of the declaration has a default that passes its check, so nothing is missing.
+  // The cast is safe, because every setting has a valid default, so none is missing.
   const effective = Object.entries(Object.assign({}, ...layers) as Record<SettingName, Entry>);
   const pairs = effective.map(([name, { value }]) => [name, value]);
   const values = Object.freeze(Object.fromEntries(pairs) as SettingValues);
@@ -107,8 +107,8 @@ function unknownVariables(environment: Readonly<Record<string, string | undefine
 }
 
 /**
- * Returns whether the variable is meant for `cronosdb shell`. CRONOS_PASSWORD without
- * CRONOS_REQUIREPASS may have been meant for the server.
+ * Returns whether the variable is meant for `cronosdb shell`. CRONOS_PASSWORD counts only if
+ * CRONOS_REQUIREPASS is set too, because it otherwise may have been meant for the server.
  */
 function isClientVariable(name: string, environment: Readonly<Record<string, unknown>>): boolean {
   if (name === "CRONOS_PASSWORD") return "CRONOS_REQUIREPASS" in environment;
@@ -168,8 +168,8 @@ function layer(
   for (const name of names) {
     const { value: written, place } = find(name);
     if (written === undefined) continue;
-    // An environment file that was saved on Windows leaves a carriage return at the end of each
-    // value.
+    // Strip trailing carriage returns, which come from an environment file that was saved on
+    // Windows.
     const value = typeof written === "string" ? written.replace(/\r+$/, "") : written;
     const result = settingDeclarations[name].check.safeParse(value);
     if (!result.success) {
@@ -187,7 +187,7 @@ function layer(
 
 /**
  * Returns a warning for an implausibly small number without a unit, except 0. This is not an error,
- * because earlier releases accepted such values.
+ * because earlier versions accepted such values.
  */
 function missingUnit(setting: Setting, place: string, value: unknown): string | undefined {
   const text = String(value).trim();

@@ -88,7 +88,8 @@ function read(setting: PemFile["setting"], path: string): PemFile {
     const kind = setting.endsWith("tls-key") ? "pkey" : "x509";
     throw invalid(file, `it is DER: convert it with openssl ${kind} -inform der -in … -out …`);
   }
-  // OpenSSL needs the BEGIN marker at the very start of a line, and LF or CRLF line endings.
+  // Normalize the text, because OpenSSL needs the BEGIN marker at the very start of a line, and LF
+  // or CRLF line endings.
   const text = attempt(file, () => normalizeToUtf8(bytes).toString("latin1"));
   return { ...file, text: text.replaceAll(/\r\n?/g, "\n") };
 }

@@ -343,7 +343,7 @@ function clusterTls(values: SettingValues): ClientTlsFiles | undefined {
 /** Rejects settings that a server cannot support. */
 function rejectUnavailable(values: SettingValues): void {
   if (values["data-dir"] === ":memory:") {
-    // An in-memory database has a simulated clock, so no event would ever fire.
+    // Reject an in-memory database, whose simulated clock would never let an event fire.
     throw refusedSettingError("data-dir", ":memory:", "A server keeps its data in a directory");
   }
 }
@@ -353,7 +353,7 @@ function rejectPublic(values: SettingValues): void {
   if (values.insecure) return;
   for (const [name, address] of enabledListeners(values)) {
     if (isLoopback(address.host)) continue;
-    // UDP has no authentication.
+    // A password makes a public address acceptable, except for UDP, which has no authentication.
     if (name !== "udp" && values.requirepass !== "") continue;
     throw refusedSettingError(
       `${name}-addr`,

@@ -42,7 +42,7 @@ export function formatSize(bytes: number): string {
 
 /** Formats a duration with the largest unit that gives a whole number. */
 export function formatDuration(ms: number): string {
-  // Days are left out: "168h" is how these settings have always been written.
+  // Use hours as the largest unit, because settings have always been shown as "168h" and not "7d".
   return format(ms, Object.entries(durationUnits).slice(0, -1));
 }
 

@@ -26,8 +26,9 @@ export class ShardChildProcess {
     const env = { ...process.env, [shardEnvironmentVariable]: String(start.place.shard) };
     const stdio: StdioOptions = ["ignore", "ignore", "inherit", "ipc"];
     const child = fork(program, args, { env, stdio, serialization: "advanced" });
-    // Node unrefs the channel once a socket has been sent. If the last child's exit is seen before
-    // the end of its channel, the supervisor would exit with status 13 while it waits for "close".
+    // Ref the IPC channel again, because Node unrefs it once a socket has been sent. If the last
+    // child's exit is seen before the end of its channel, the supervisor would exit with status 13
+    // while it waits for "close".
     child.channel?.ref();
     child.send(start, () => {});
     this.#process = child;

@@ -82,7 +82,9 @@ export type ShardMessage =
   | { readonly kind: "failed"; readonly code: string; readonly message: string }
   /** Reports whether the shard accepts clients. In a cluster, only its leader does. */
   | { readonly kind: "serving"; readonly isOn: boolean }
-  /** Reports whether any node runs an earlier release. Only the meta shard sends this. */
+  /**
+   * Reports whether any node runs an earlier version of CronosDB. Only the meta shard sends this.
+   */
   | { readonly kind: "upgrading"; readonly isOn: boolean }
   /** Accepts or refuses an offered socket, before anything is read from it. */
   | { readonly kind: "offered"; readonly isTaken: boolean }

@@ -26,7 +26,7 @@ import type { ProcessCountSetting } from "../config/shard-settings.ts";
 import type { ServerLog } from "../server.ts";
 import type { PlanMessage } from "./messages.ts";
 
-/** How often a follower polls the plan. */
+/** How often a follower polls the sharding plan. */
 const POLL_MS = 250;
 
 export interface ProcessPlannerParts {
@@ -103,8 +103,8 @@ export class ProcessPlanner {
   }
 
   /**
-   * Changes the plan once the supervisor has caught up, so that a shard being removed gets no
-   * slots.
+   * Changes the sharding plan once the supervisor has caught up, so that a shard being removed gets
+   * no hash slots.
    */
   async change({ balancer }: Shards, change: (plan: ShardPlan) => ShardPlan): Promise<void> {
     if (this.#unacknowledged > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
@@ -140,7 +140,8 @@ export class ProcessPlanner {
     const { replicas = stored } = this.#parts;
     if (!isNode || (stored === "all" && replicas === "all")) return undefined;
     if (this.isJoiningCluster || shard.tip.get(planKey) === undefined) {
-      // A restored plan names the nodes of another cluster.
+      // Clear the node assignments, because a plan restored from a backup names another cluster's
+      // nodes.
       return (plan) => withReplicas({ ...plan, holders: [], drained: [], pinned: [] }, replicas);
     }
     const text = `The cluster keeps each shard on ${stored} nodes: use cronosdb cluster replicas`;
@@ -149,8 +150,8 @@ export class ProcessPlanner {
   }
 
   /**
-   * Reports the plan if it has changed. This reads the tip (the newest state), because a change
-   * that is not durable yet may need a shard again.
+   * Reports the sharding plan to the supervisor if it has changed. It includes changes that are not
+   * durable yet, because such a change may need a shard again.
    */
   #report(engine: Engine, isReached: boolean, announced?: ReplicaAssignment): void {
     const {

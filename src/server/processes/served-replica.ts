@@ -49,8 +49,8 @@ export function replicaServer(
     });
     const refresh = (): void => engine.refresh("keys");
     const oldReads = new RespReplicaReads(copies, { ...resp, table: commandTable }, refresh);
-    // Closing a listener removes the socket file, so that must finish before the next listener
-    // starts.
+    // Close the previous listener before starting the next, because closing removes the socket
+    // file.
     last?.close();
     last = copies;
     started = started.then(() => copies.start()).catch(onFault);

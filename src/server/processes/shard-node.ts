@@ -74,7 +74,8 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
 }
 
 /**
- * Returns the leader role immediately, so that it can be given up while waiting for the meta shard.
+ * Returns a Leader handle without awaiting `serving`, so that leadership can be given up while the
+ * shard still waits for the meta shard.
  */
 export function leadShard(
   engine: Pick<Engine, "close">,

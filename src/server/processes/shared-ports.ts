@@ -33,8 +33,8 @@ interface Request {
 
 export class SharedPorts {
   /**
-   * Returns whether closing listeners pass their clients on, as in a handover on a node that stays
-   * up.
+   * Returns whether a closing listener passes its clients to another process instead of
+   * disconnecting them, as during a leadership handover on a node that keeps running.
    */
   keepsClients = (): boolean => false;
   readonly #place: Pick<ShardProcessInfo, "linksDir" | "ports">;
@@ -47,7 +47,10 @@ export class SharedPorts {
     this.#clock = clock;
   }
 
-  /** Returns the opener of a shared port, or undefined if the listener must bind its own port. */
+  /**
+   * Returns the function that opens a shared port, or undefined if the listener must bind its own
+   * port.
+   */
   readonly opener = (name: string): OpenPort | undefined => {
     if (!isSharedPort(name) || (name === "mongo" && !this.#place.ports.mongo)) return undefined;
     const open: OpenPort = async (address, acceptor) => {
@@ -113,7 +116,7 @@ export class SharedPorts {
     if (!stopReading(socket)) return void this.#proxy(port, socket).catch(() => socket.destroy());
     const state = must((socket as ClientSocket).clientState);
     const unread = (socket.read() as Buffer | null) ?? Buffer.alloc(0);
-    // The last replies must be in the kernel before another process writes.
+    // Flush the last replies to the kernel before another process starts writing to the socket.
     await new Promise((resolve) => socket.write("", resolve));
     if (!socket.destroyed)
       await sendToSupervisor({ kind: "suspended", port, state, unread }, socket);
@@ -121,7 +124,8 @@ export class SharedPorts {
   }
 
   /**
-   * Proxies a socket that cannot be passed on to the meta shard, which accepts clients in any role.
+   * Proxies a socket that cannot be passed between processes. It goes to the meta shard's process,
+   * which accepts clients as leader or follower.
    */
   async #proxy(port: SharedPortName, socket: ClientSocket): Promise<void> {
     const meta = await this.#connect(port, socket);

@@ -86,13 +86,15 @@ export class Supervisor {
       const meta = this.#fork(META_SHARD);
       const { held, stored, isEmpty } = await meta.waitForMessage("planned");
       const isNode = this.#config.cluster !== undefined;
-      // A cluster node copies missing shards from other nodes instead.
+      // Require all shard directories, except on a cluster node, which copies missing ones from its
+      // peers.
       if (!isNode) await checkShardsExist(new RealDisk(), this.#config.dataDir, stored);
       this.#forkMissing([...held, ...found]);
       const children = [...this.#children.values()];
       const failed = Promise.race(children.map(({ ended }) => ended));
       const ready = Promise.all(children.map((child) => child.waitForMessage("ready")));
-      // A new database distributes its slots before it serves the first client.
+      // For a new standalone database, also wait until its hash slots are distributed over the
+      // shards.
       const spread =
         isEmpty && !isNode && meta.waitForMessage("planned", ({ isReached }) => isReached);
       const all = Promise.all([ready, spread]).then(() => undefined);
@@ -122,7 +124,8 @@ export class Supervisor {
     await this.#planQueue;
     const failed = running.find(({ hasClosed }) => !hasClosed);
     if (failed !== undefined) throw await failed.ended;
-    // A node that lacks shards cannot be detached or backed up by itself.
+    // Bring the shards to the same point in time only if this node has them all. Otherwise it
+    // cannot be detached or backed up by itself anyway.
     const hasAll = this.#children.size >= Math.max(2, this.#plan?.count ?? 0);
     if (this.#config.cluster !== undefined && hasAll) await this.#align();
   }
@@ -269,7 +272,7 @@ export class Supervisor {
       this.#addresses.delete(shard);
       this.#parts.log.info({ shard }, `Shard ${shard} has moved to other nodes: removing it here`);
       await this.#removeReplicas([shard]);
-      // The shard may have been assigned to this node again meanwhile.
+      // After a delay, start any missing shards, in case this one was assigned to this node again.
       this.#parts.clock.after(PLAN_DELAY_MS, () => {
         this.#planQueue = this.#planQueue.then(() => this.#forkHeld());
       });
@@ -305,8 +308,8 @@ export class Supervisor {
   }
 
   /**
-   * Returns the shards with a directory. All must start, as even a shard without slots may have
-   * keys.
+   * Returns the shards with a directory. All must start, as even a shard without hash slots may
+   * have keys.
    */
   async #findShards(): Promise<number[]> {
     const { dataDir, cluster } = this.#config;

@@ -22,7 +22,7 @@ export async function startTracing(
   nodeId: string,
   { clock, log }: { readonly clock: Clock; readonly log: ServerLog },
 ): Promise<Tracing | undefined> {
-  // A preloaded OpenTelemetry agent has already installed a provider, which receives the spans.
+  // Do not install the SDK if a preloaded OpenTelemetry agent has already installed a provider.
   if (isTracing()) return undefined;
   const warn = (message: string): void => log.warn({}, message);
   const warnings = new ThrottledWarnings({ clock, warn });
