@@ -133,7 +133,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
     try {
       waiting.add(this);
       while (!this.#isEnded && !this.#sliceHasMore) {
-        if (this.#left <= 0 || !(await this.#readNextxtSlice())) this.#isEnded = true;
+        if (this.#left <= 0 || !(await this.#readNextSlice())) this.#isEnded = true;
       }
       if (!this.#isEnded && this.#speed > 0) await this.#waitForPace();
     } catch (error) {
@@ -159,7 +159,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
    * Reads the next few events, or builds the next ReplayWindow if the current one is used up.
    * Returns false at the end of the replay.
    */
-  async #readNextxtSlice(): Promise<boolean> {
+  async #readNextSlice(): Promise<boolean> {
     const { clock, reads } = this.#source;
     if (this.#span === undefined && this.#window?.isEmpty !== false) {
       if (this.#position === undefined) return false;
