@@ -5,7 +5,7 @@ import type { ConnectOptions, RemoteDatabase } from "./client/connect.ts";
 import { checkOpenArguments } from "./engine/open/open-arguments.ts";
 import type { Database, MemoryDatabase } from "./engine/library/database-api.ts";
 import { withPublicClock } from "./engine/library/database-clock.ts";
-import { libraryDatabase } from "./jobs/with-jobs.ts";
+import { createLibraryDatabase } from "./jobs/with-jobs.ts";
 import { openEmbedded } from "./sharding/open-embedded.ts";
 import type { ListeningDatabase, ListenOptions } from "./engine/open/listen-options.ts";
 import type { RealClockOptions, OpenOptions, SimulatedClockOptions } from "./engine/open/open.ts";
@@ -245,12 +245,12 @@ export function open(path: string, options?: OpenOptions): Promise<Database>;
 export async function open(path: string, options?: OpenOptions): Promise<Database> {
   checkOpenArguments(path, options);
   if (options?.listen === undefined) {
-    return libraryDatabase(withPublicClock(await openEmbedded(path, options)));
+    return createLibraryDatabase(withPublicClock(await openEmbedded(path, options)));
   }
   // The server is loaded on demand, because its code is larger than the database's.
   const { openListening } = await import("./server/open-listening.ts");
   const { engine, addresses } = await openListening(path, options);
-  return Object.assign(libraryDatabase(engine), { addresses });
+  return Object.assign(createLibraryDatabase(engine), { addresses });
 }
 
 /**

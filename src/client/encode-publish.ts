@@ -15,10 +15,10 @@ import { varintSize, wireBytes, writeVarint } from "../base/protobuf.ts";
 import type { AnyEventInput, PublishOptions } from "../engine/events/events-api.ts";
 import { encodePublishOptions } from "../engine/events/publish-options.ts";
 import { EventEncoder, withAbsoluteTime } from "../models/events/messages/event-encoder.ts";
-import { eventError } from "../models/events/messages/event-error.ts";
+import { eventErrorNumber } from "../models/events/messages/event-error.ts";
 import { EventList } from "../models/events/messages/event-list.ts";
 import { looksLikeSeconds } from "../models/events/messages/time-in-seconds.ts";
-import { canAddTrace, traceEntries } from "../models/events/messages/trace-meta.ts";
+import { canAddTrace, encodeTraceMetaEntries } from "../models/events/messages/trace-meta.ts";
 import { activeTrace } from "../ports/trace-context.ts";
 
 const eventTag = (1 << 3) | wireBytes;
@@ -42,7 +42,7 @@ export function encodePublish(
   // The client adds the trace context, so that it reaches consumers even if the server does not
   // trace.
   const trace = activeTrace();
-  const entries = trace && traceEntries(trace);
+  const entries = trace && encodeTraceMetaEntries(trace);
   const ends = new Float64Array(events.length);
   const optionField = encodePublishOptions(options);
   let size = optionField.length;
@@ -93,12 +93,15 @@ export function tracedMeta(event: AnyEventInput): AnyEventInput["meta"] {
   const { topic, id, payload, meta = {}, priority = 0 } = event;
   // The server computes the due time of a delayed event, so assume the longest possible encoding.
   encoder.add({ topic, id, payload, meta, priority, at: keyU48Max });
-  const isTaken = canAddTrace(encoder.bytes.subarray(0, encoder.length), traceEntries(trace));
+  const isTaken = canAddTrace(
+    encoder.bytes.subarray(0, encoder.length),
+    encodeTraceMetaEntries(trace),
+  );
   return isTaken ? { ...event.meta, ...trace } : event.meta;
 }
 
 /** Returns the error with which the engine would reject the event, or undefined if it is valid. */
 export function eventValidationError(event: AnyEventInput, now: number): CronosError | undefined {
   refused.encodeAll([event], now);
-  return refused.error[0] === eventError.none ? undefined : refused.refusal(0, event);
+  return refused.error[0] === eventErrorNumber.none ? undefined : refused.refusal(0, event);
 }

@@ -15,7 +15,7 @@ import type {
   SeekPosition,
 } from "../engine/events/events-api.ts";
 import { plainEventOperations } from "../engine/operations/event-operations.ts";
-import { checkLimits } from "../models/events/groups/group-limits.ts";
+import { checkGroupLimits } from "../models/events/groups/group-limits.ts";
 import {
   groupInfoFromMessage,
   groupLimitsMessage,
@@ -207,7 +207,7 @@ const rows: Rows = {
     "LimitGroup",
     (group, topic, limits) => {
       // Validate here, because a limit of 0 is invalid but would mean "no limit" on the wire.
-      checkLimits(limits);
+      checkGroupLimits(limits);
       return { group_id: group, topic, limits: groupLimitsMessage(limits) };
     },
     groupInfoFromMessage,

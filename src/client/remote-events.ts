@@ -11,8 +11,8 @@ import type {
   GroupInfo,
   PublishOptions,
 } from "../engine/events/events-api.ts";
-import { checkPublishOptions, isReplacing } from "../engine/events/publish-options.ts";
-import { inSendSpan } from "../engine/events/event-spans.ts";
+import { checkPublishOptions, hasReplaceOption } from "../engine/events/publish-options.ts";
+import { runInPublishSpan } from "../engine/events/event-spans.ts";
 import type { Clock } from "../ports/clock.ts";
 import { groupInfoFromMessage } from "../protocols/grpc/messages/convert-groups.ts";
 import type {
@@ -42,8 +42,9 @@ export function remoteEvents(
   const { publish, publishBatch } = publishing(calls, clock);
   return {
     ...others,
-    publish: (event, options) => inSendSpan(event, () => publish(event, options)),
-    publishBatch: (events, options) => inSendSpan(events, () => publishBatch(events, options)),
+    publish: (event, options) => runInPublishSpan(event, () => publish(event, options)),
+    publishBatch: (events, options) =>
+      runInPublishSpan(events, () => publishBatch(events, options)),
     subscribe: (options) => consumers.subscribe(options),
     work: (options, handler) => consumers.work(options, handler),
     result: remoteResult(calls, clock),
@@ -91,7 +92,7 @@ function publishing(calls: RemoteCalls, clock: Clock): Pick<EventsApi, "publish"
         errors: answer.errors.map((error) => batchError(error, events[error.index], now)),
         firstOffset: answer.first_offset,
         lastOffset: answer.last_offset,
-        ...(isReplacing(options.replace) ? { replaced: answer.replaced_count } : {}),
+        ...(hasReplaceOption(options.replace) ? { replaced: answer.replaced_count } : {}),
       };
     },
   };
@@ -101,7 +102,7 @@ function publishing(calls: RemoteCalls, clock: Clock): Pick<EventsApi, "publish"
  * Returns whether a publish is idempotent. It is, unless the options bypass deduplication by id.
  */
 function isRepeatable({ allowDuplicate, replace }: PublishOptions): boolean {
-  return allowDuplicate !== true && !isReplacing(replace);
+  return allowDuplicate !== true && !hasReplaceOption(replace);
 }
 
 async function createGroup(calls: RemoteCalls, group: string, topic: string): Promise<GroupInfo> {

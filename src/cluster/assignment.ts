@@ -17,7 +17,7 @@ export type ReplicaCount = number | "all";
  * The names of the nodes that store each shard. The list is empty for the meta shard and for
  * unassigned shards.
  */
-export type ShardHolders = readonly (readonly string[])[];
+export type NodesByShard = readonly (readonly string[])[];
 
 export interface ReplicaAssignment {
   /** The number of nodes that store each shard. If omitted, every node stores every shard. */
@@ -26,11 +26,11 @@ export interface ReplicaAssignment {
    * The nodes that store each shard. A shard has more than `replicas` of them while one of its
    * replicas moves.
    */
-  readonly holders?: ShardHolders | undefined;
+  readonly holders?: NodesByShard | undefined;
 }
 
 /** Returns the nodes that store the shard, or undefined if every node does. */
-export function holdersOf(
+export function nodesStoringShard(
   assignment: ReplicaAssignment,
   shard: number,
 ): readonly string[] | undefined {
@@ -38,13 +38,21 @@ export function holdersOf(
   return assignment.holders?.[shard] ?? [];
 }
 
-export function isHolder(assignment: ReplicaAssignment, shard: number, node: string): boolean {
-  return holdersOf(assignment, shard)?.includes(node) ?? true;
+export function nodeStoresShard(
+  assignment: ReplicaAssignment,
+  shard: number,
+  node: string,
+): boolean {
+  return nodesStoringShard(assignment, shard)?.includes(node) ?? true;
 }
 
 /** Returns the shards among the first `count` that the node must run. */
-export function shardsHeldBy(assignment: ReplicaAssignment, node: string, count: number): number[] {
-  return shardNumbers(count).filter((shard) => isHolder(assignment, shard, node));
+export function shardsStoredBy(
+  assignment: ReplicaAssignment,
+  node: string,
+  count: number,
+): number[] {
+  return shardNumbers(count).filter((shard) => nodeStoresShard(assignment, shard, node));
 }
 
 export function parseReplicaCount(text: string): ReplicaCount | undefined {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { brokerFindings, versionProblem } from "./broker-findings.ts";
+import { diagnoseBrokers, natsVersionProblem } from "./broker-findings.ts";
 import type { BrokerServer, StreamCopies } from "./broker-findings.ts";
 
 function server(name: string, version = "2.15.1", payloadBytesMax = 8_388_608): BrokerServer {
@@ -15,11 +15,11 @@ function stream(...copies: readonly ("current" | "behind" | "offline")[]): Strea
 const servers = ["a", "b", "c"].map((name) => server(name));
 const streams = [stream("current", "current", "current")];
 
-test("brokerFindings() is empty for three new servers", () => {
-  assert.deepEqual(brokerFindings({ servers, streams }), []);
+test("diagnoseBrokers() is empty for three new servers", () => {
+  assert.deepEqual(diagnoseBrokers({ servers, streams }), []);
 });
 
-test("brokerFindings() names effect and remedy of each weakness", () => {
+test("diagnoseBrokers() names effect and remedy of each weakness", () => {
   const [a, b, c] = servers as [BrokerServer, BrokerServer, BrokerServer];
   const away: BrokerServer = { address: "c:4222", says: undefined, problem: "refused" };
   const small = server("b", "2.15.0", 1_048_576);
@@ -53,18 +53,21 @@ test("brokerFindings() names effect and remedy of each weakness", () => {
     [{ servers: [a, { ...b, syncsAlways: undefined }, c], streams }, /not verified for .* b:4222:/],
   ] as const;
   for (const [facts, expected] of cases) {
-    const findings = brokerFindings(facts);
+    const findings = diagnoseBrokers(facts);
     const others = findings.slice(1).filter(({ kind }) => kind !== "late sync");
     assert.deepEqual(others, [], String(expected));
     assert.match(findings[0]?.text ?? "", expected);
   }
 });
 
-test("versionProblem() accepts 2.9 and newer, and custom builds", () => {
+test("natsVersionProblem() accepts 2.9 and newer, and custom builds", () => {
   for (const version of ["2.9.0", "2.9.10", "2.10.1", "3.0.0", "2.12.0-beta.1", "dev"]) {
-    assert.equal(versionProblem(version), undefined, version);
+    assert.equal(natsVersionProblem(version), undefined, version);
   }
   for (const version of ["2.8.4", "1.4.1"]) {
-    assert.match(versionProblem(version) ?? "", /is too old for the log: install 2\.9 or newer/);
+    assert.match(
+      natsVersionProblem(version) ?? "",
+      /is too old for the log: install 2\.9 or newer/,
+    );
   }
 });

@@ -3,10 +3,10 @@
  * and its remedy.
  */
 import { missingStreamsText } from "../log/jetstream/ensure-stream.ts";
-import { LOG_HELD_BYTES_MAX } from "../shard/flusher.ts";
+import { LOG_RETAINED_BYTES_MAX } from "../shard/flusher.ts";
 
 /** The state of the NATS servers as one node observes it. */
-export interface BrokerFacts {
+export interface ObservedBrokerState {
   /** The servers, in the order of --cluster. */
   readonly servers: readonly BrokerServer[];
   /** The streams of each shard, starting with its log and its lease. */
@@ -96,7 +96,7 @@ const PAYLOAD_WANTED = 8_000_000;
 
 export const natsDownloadUrl = "https://github.com/nats-io/nats-server/releases";
 
-export function brokerFindings(facts: BrokerFacts): readonly BrokerFinding[] {
+export function diagnoseBrokers(facts: ObservedBrokerState): readonly BrokerFinding[] {
   const finders = [
     streamsLost,
     oldVersion,
@@ -123,14 +123,14 @@ export function streamReplicaCount(servers: readonly unknown[]): number {
 }
 
 /** Returns the reason why this NATS version cannot store the log, or undefined if it can. */
-export function versionProblem(version: string): string | undefined {
+export function natsVersionProblem(version: string): string | undefined {
   if (!isOlder(version, VERSION_MIN)) return undefined;
   const wanted = VERSION_MIN.join(".");
   return `nats-server ${version} is too old for the log: install ${wanted} or newer everywhere`;
 }
 
 /** Returns a warning if this NATS version works but is unsafe for production data. */
-export function versionRisk(version: string): string | undefined {
+export function natsVersionWarning(version: string): string | undefined {
   if (isOlder(version, VERSION_MIN) || !isOlder(version, VERSION_AFTER_UNSAFE)) return undefined;
   return (
     `UNSAFE: nats-server ${version} can lose acknowledged writes in a network partition or a ` +
@@ -140,21 +140,21 @@ export function versionRisk(version: string): string | undefined {
   );
 }
 
-function unsafeVersion({ servers }: BrokerFacts): BrokerFinding | undefined {
-  const risks = servers.map(({ says }) => says && versionRisk(says.version));
+function unsafeVersion({ servers }: ObservedBrokerState): BrokerFinding | undefined {
+  const risks = servers.map(({ says }) => says && natsVersionWarning(says.version));
   const text = risks.find((risk) => risk !== undefined);
   return text === undefined ? undefined : { kind: "unsafe version", text };
 }
 
-function oldVersion({ servers }: BrokerFacts): BrokerFinding | undefined {
+function oldVersion({ servers }: ObservedBrokerState): BrokerFinding | undefined {
   for (const { address, says } of servers) {
-    const problem = says && versionProblem(says.version);
+    const problem = says && natsVersionProblem(says.version);
     if (problem !== undefined) return { kind: "old version", text: `${address}: ${problem}` };
   }
   return undefined;
 }
 
-function fewCopies({ streams }: BrokerFacts): BrokerFinding | undefined {
+function fewCopies({ streams }: ObservedBrokerState): BrokerFinding | undefined {
   const few = streams.filter(({ copies, wanted }) => {
     return copies.length > 0 && Math.min(copies.length, wanted) < COPIES_WANTED;
   });
@@ -174,7 +174,7 @@ function fewCopies({ streams }: BrokerFacts): BrokerFinding | undefined {
  * determined only if all listed servers respond. Copies that are behind count too, because NATS
  * does not report a killed server as offline at first.
  */
-function formerServers({ servers, streams }: BrokerFacts): string[] {
+function formerServers({ servers, streams }: ObservedBrokerState): string[] {
   const names = servers.map(({ says }) => says?.name);
   if (names.includes(undefined)) return [];
   const copies = streams.flatMap((stream) => stream.copies);
@@ -182,7 +182,7 @@ function formerServers({ servers, streams }: BrokerFacts): string[] {
   return [...new Set(stale.map(({ server }) => server))].filter((name) => !names.includes(name));
 }
 
-function strandedCopies(facts: BrokerFacts): BrokerFinding | undefined {
+function strandedCopies(facts: ObservedBrokerState): BrokerFinding | undefined {
   const former = formerServers(facts).join(", ");
   if (former === "") return undefined;
   return {
@@ -194,7 +194,7 @@ function strandedCopies(facts: BrokerFacts): BrokerFinding | undefined {
   };
 }
 
-function unreachableServers(facts: BrokerFacts): BrokerFinding | undefined {
+function unreachableServers(facts: ObservedBrokerState): BrokerFinding | undefined {
   const { servers, streams } = facts;
   const explained = explainedServers(facts);
   const away = servers.filter(({ says }) => says === undefined);
@@ -217,7 +217,7 @@ function unreachableServers(facts: BrokerFacts): BrokerFinding | undefined {
   return { kind: "server away", text };
 }
 
-function serversCutOff({ servers }: BrokerFacts): BrokerFinding | undefined {
+function serversCutOff({ servers }: ObservedBrokerState): BrokerFinding | undefined {
   const addresses = servers.filter(({ isCutOff }) => isCutOff).map(({ address }) => address);
   if (addresses.length === 0) return undefined;
   return {
@@ -228,12 +228,12 @@ function serversCutOff({ servers }: BrokerFacts): BrokerFinding | undefined {
   };
 }
 
-function streamsLost({ streams }: BrokerFacts): BrokerFinding | undefined {
+function streamsLost({ streams }: ObservedBrokerState): BrokerFinding | undefined {
   const names = streams.filter(({ isMissing }) => isMissing).map(({ stream }) => stream);
   return names.length === 0 ? undefined : { kind: "streams lost", text: missingStreamsText(names) };
 }
 
-function noLeader({ streams }: BrokerFacts): BrokerFinding | undefined {
+function noLeader({ streams }: ObservedBrokerState): BrokerFinding | undefined {
   const leaderless = streams.filter(({ copies, isMissing }) => copies.length === 0 && !isMissing);
   const names = leaderless.map(({ stream }) => stream);
   if (names.length === 0) return undefined;
@@ -247,13 +247,13 @@ function noLeader({ streams }: BrokerFacts): BrokerFinding | undefined {
 }
 
 /** Returns the servers whose outdated copies are already explained by another finding. */
-function explainedServers(facts: BrokerFacts): string[] {
+function explainedServers(facts: ObservedBrokerState): string[] {
   const cutOff = facts.servers.flatMap(({ says, isCutOff }) => (says && isCutOff ? says.name : []));
   return [...formerServers(facts), ...cutOff];
 }
 
 /** Reports working servers that lag behind. Stopped and cut-off servers have their own findings. */
-function laggingCopies({ servers, streams }: BrokerFacts): BrokerFinding | undefined {
+function laggingCopies({ servers, streams }: ObservedBrokerState): BrokerFinding | undefined {
   const working = servers.flatMap(({ says, isCutOff }) => (says && !isCutOff ? says.name : []));
   const copies = streams.flatMap((stream) => stream.copies);
   const late = copies.filter(({ server, state }) => state === "behind" && working.includes(server));
@@ -267,7 +267,7 @@ function laggingCopies({ servers, streams }: BrokerFacts): BrokerFinding | undef
   };
 }
 
-function smallMessages({ servers }: BrokerFacts): BrokerFinding | undefined {
+function smallMessages({ servers }: ObservedBrokerState): BrokerFinding | undefined {
   const small = servers.filter(({ says }) => says && says.payloadBytesMax < PAYLOAD_WANTED);
   if (small.length === 0) return undefined;
   const bytes = Math.min(...small.map(({ says }) => says?.payloadBytesMax ?? 0));
@@ -280,9 +280,9 @@ function smallMessages({ servers }: BrokerFacts): BrokerFinding | undefined {
   };
 }
 
-function smallLog({ streams }: BrokerFacts): BrokerFinding | undefined {
+function smallLog({ streams }: ObservedBrokerState): BrokerFinding | undefined {
   const log = streams.find(({ stream, bytesMax = Infinity }) => {
-    return !stream.endsWith("-lease") && bytesMax <= LOG_HELD_BYTES_MAX;
+    return !stream.endsWith("-lease") && bytesMax <= LOG_RETAINED_BYTES_MAX;
   });
   if (log === undefined) return undefined;
   return {
@@ -294,9 +294,11 @@ function smallLog({ streams }: BrokerFacts): BrokerFinding | undefined {
   };
 }
 
-function lateSync({ servers }: BrokerFacts): BrokerFinding | undefined {
+function lateSync({ servers }: ObservedBrokerState): BrokerFinding | undefined {
   const old = servers.find(({ says }) => {
-    return says && isOlder(says.version, VERSION_SYNCS) && versionRisk(says.version) === undefined;
+    return (
+      says && isOlder(says.version, VERSION_SYNCS) && natsVersionWarning(says.version) === undefined
+    );
   });
   if (old === undefined) return undefined;
   const wanted = VERSION_SYNCS.join(".");
@@ -309,7 +311,7 @@ function lateSync({ servers }: BrokerFacts): BrokerFinding | undefined {
   };
 }
 
-function syncOff({ servers }: BrokerFacts): BrokerFinding | undefined {
+function syncOff({ servers }: ObservedBrokerState): BrokerFinding | undefined {
   const addresses = ableToSync(servers, false);
   if (addresses === "") return undefined;
   return {
@@ -321,7 +323,7 @@ function syncOff({ servers }: BrokerFacts): BrokerFinding | undefined {
   };
 }
 
-function syncNotVerified({ servers }: BrokerFacts): BrokerFinding | undefined {
+function syncNotVerified({ servers }: ObservedBrokerState): BrokerFinding | undefined {
   const addresses = ableToSync(servers, undefined);
   if (addresses === "") return undefined;
   return {

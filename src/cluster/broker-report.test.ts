@@ -8,7 +8,7 @@ import { until, untilEqual } from "../../test/support/until.ts";
 import { connectNode } from "./connect-node.ts";
 import type { NodeConnection } from "./connect-node.ts";
 
-test("brokerReport() lists each server and each copy while a server is replaced", async (t) => {
+test("collectBrokerReport() lists each server and each copy while a server is replaced", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const cluster = await NatsCluster.start(program);
@@ -84,7 +84,7 @@ test("brokerReport() lists each server and each copy while a server is replaced"
   await append(again, 3);
 });
 
-test("brokerReport() never takes sync_interval for granted", async (t) => {
+test("collectBrokerReport() never takes sync_interval for granted", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const broker = await startBroker(t, { program });

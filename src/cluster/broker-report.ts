@@ -13,9 +13,9 @@ import type { NatsOptions } from "../log/jetstream/connect-nats.ts";
 import { redactNatsAddress } from "../log/jetstream/nats-address.ts";
 import { NATS_REQUEST_TIMEOUT_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
-import { brokerFindings, streamReplicaCount } from "./broker-findings.ts";
+import { diagnoseBrokers, streamReplicaCount } from "./broker-findings.ts";
 import type {
-  BrokerFacts,
+  ObservedBrokerState,
   BrokerFinding,
   BrokerServer,
   StreamCopies,
@@ -32,7 +32,7 @@ import type { StreamView } from "./stream-views.ts";
 const REPORT_TIMEOUTS = 5;
 
 /** The observed state of the NATS servers, and the problems found in it. */
-export interface BrokerReport extends BrokerFacts {
+export interface BrokerReport extends ObservedBrokerState {
   /** The problems, most serious first. The list is empty if there are none. */
   readonly findings: readonly BrokerFinding[];
 }
@@ -60,7 +60,7 @@ export function shardLogNames({ shard, shardCount }: BrokerOptions): string[] {
  * Queries each server over a separate connection. `connection` is used only if no server accepts a
  * new one.
  */
-export async function brokerReport(
+export async function collectBrokerReport(
   connection: NatsConnection,
   place: BrokerOptions,
 ): Promise<BrokerReport> {
@@ -104,7 +104,7 @@ export async function brokerReport(
     });
     return { ...view, copies };
   });
-  return { servers, streams, findings: brokerFindings({ servers, streams }) };
+  return { servers, streams, findings: diagnoseBrokers({ servers, streams }) };
 }
 
 type ReadViews = (connection: NatsConnection) => Promise<StreamView[]>;

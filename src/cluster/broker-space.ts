@@ -17,7 +17,7 @@ import { NATS_REQUEST_TIMEOUT_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf, logSubjectOf } from "../log/jetstream/stream-config.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { LOG_HELD_BYTES_MAX } from "../shard/flusher.ts";
+import { LOG_RETAINED_BYTES_MAX } from "../shard/flusher.ts";
 import { readFreeBytes } from "./broker-monitor.ts";
 import { shardLogNames } from "./broker-report.ts";
 import type { BrokerOptions } from "./broker-report.ts";
@@ -143,7 +143,8 @@ export class NatsBrokerSpace implements BrokerSpace {
     const { streams } = await this.#manager();
     const room = `${place.shard}-room`;
     const probe = { streams, name: streamNameOf(room, place), subject: logSubjectOf(room, place) };
-    const enoughBytes = 2 * Math.max(LOG_HELD_BYTES_MAX * shardLogNames(place).length, logsBytes);
+    const enoughBytes =
+      2 * Math.max(LOG_RETAINED_BYTES_MAX * shardLogNames(place).length, logsBytes);
     const freeBytes = await probeFreeBytes(probe, enoughBytes);
     if (freeBytes === undefined) {
       if (!hasAccountLimit) this.#warn?.(unknownLimit);

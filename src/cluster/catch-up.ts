@@ -2,12 +2,12 @@
 import type { Clock } from "../ports/clock.ts";
 import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
 import { sendNodeRequest } from "./node-request.ts";
-import type { Peers } from "./peers.ts";
+import type { PeerMessaging } from "./peers.ts";
 
 const POLL_MS = 2;
 
-export interface CatchUpParts {
-  readonly peers: Peers;
+export interface CatchUpDependencies {
+  readonly peers: PeerMessaging;
   readonly clock: Clock;
   /**
    * The request timeout. The follower stops waiting after twice this time, because the leader may
@@ -23,7 +23,7 @@ export interface CatchUpParts {
  */
 export async function catchUpWithLeader(
   node: { readonly lastLeader: string | undefined; readonly index: number },
-  { peers, clock, timeoutMs }: CatchUpParts,
+  { peers, clock, timeoutMs }: CatchUpDependencies,
 ): Promise<boolean> {
   if (node.lastLeader === undefined) return true;
   const until = clock.monotonic() + 2 * timeoutMs;

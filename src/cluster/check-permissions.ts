@@ -11,7 +11,7 @@ import type { NatsConnection } from "@nats-io/transport-node";
 import { CronosError } from "../base/errors.ts";
 import { inboxPrefixOf } from "../log/jetstream/cluster-name.ts";
 import { streamNameOf, logSubjectOf } from "../log/jetstream/stream-config.ts";
-import { versionRisk } from "./broker-findings.ts";
+import { natsVersionWarning } from "./broker-findings.ts";
 import { heartbeatSubjectOf } from "./nats-peers.ts";
 import type { NatsPeersOptions } from "./nats-peers.ts";
 
@@ -87,7 +87,7 @@ function streamProbes(place: NatsPeersOptions, version: string): Probe[] {
   const needed = [
     // Do not probe appends on nats-server 2.9. It replicates a message before rejecting it, and its
     // copies diverge easily.
-    ...(versionRisk(version) === undefined
+    ...(natsVersionWarning(version) === undefined
       ? shards.map((shard) => logSubjectOf(shard, place))
       : []),
     ...streams.map((stream) => `$JS.API.STREAM.INFO.${stream}`),

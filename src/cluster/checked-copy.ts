@@ -11,7 +11,7 @@ import type { NodeHistory } from "./history.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import { newestRecordOfPage } from "./row-pages.ts";
 
-export interface CopySources {
+export interface RowCopySources {
   /** Returns the node to ask for the next page. Throws if there is none. */
   next(): string;
   /**
@@ -21,15 +21,15 @@ export interface CopySources {
   newestIndex(): number;
 }
 
-type CopyParts = Pick<ClusterNodeOptions, "base" | "copyPlace" | "peers" | "log" | "clock">;
+type CopyDependencies = Pick<ClusterNodeOptions, "base" | "copyPlace" | "peers" | "log" | "clock">;
 
 /**
  * Copies all rows, resuming an interrupted copy. It also updates `history` to match the new rows.
  */
 export async function copyVerifiedRows(
-  { base, copyPlace, peers, log, clock }: CopyParts,
+  { base, copyPlace, peers, log, clock }: CopyDependencies,
   history: NodeHistory,
-  sources: CopySources,
+  sources: RowCopySources,
 ): Promise<CopyProgress> {
   const isLost = async (mark: RecordIdentity | undefined): Promise<boolean> => {
     return mark !== undefined && !(await streamHasRecord(log, clock, mark));

@@ -15,7 +15,7 @@ import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.t
 import { catchUpWithLeader } from "./catch-up.ts";
 import { ClusterNode } from "./cluster-node.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
-import type { Role } from "./cluster-view.ts";
+import type { NodeRole } from "./cluster-view.ts";
 
 const clock = new SimulatedClock();
 
@@ -53,7 +53,7 @@ class World {
           },
         };
       },
-      onRole: (role: Role) => void this.roles.push(`${name} ${role}`),
+      onRole: (role: NodeRole) => void this.roles.push(`${name} ${role}`),
       ...options,
     });
   }

@@ -18,27 +18,27 @@ import { hasDiverged } from "../log/jetstream/local-history.ts";
 import type { Timer } from "../ports/clock.ts";
 import type { Snapshot } from "../store/base-tree.ts";
 import { lacksRows } from "./cluster-view.ts";
-import type { ClusterView, NodeView, Role } from "./cluster-view.ts";
+import type { ClusterView, NodeView, NodeRole } from "./cluster-view.ts";
 import { copyRowsFromPeers } from "./copy-from-others.ts";
 import { CutOffDetector } from "./cut-off-detector.ts";
 import { defaultClusterTimeouts, leaderWaitMs } from "./deadlines.ts";
 import { DiskFullMonitor } from "./disk-full-monitor.ts";
 import { DivergenceHandler } from "./divergence.ts";
 import { Election } from "./election.ts";
-import { FollowerServers, noRows } from "./follower-servers.ts";
+import { FollowerServers, emptyFollowerRows } from "./follower-servers.ts";
 import { FollowerLoop } from "./follower-loop.ts";
 import { waitForTakeover } from "./hand-over-waits.ts";
 import { LeaderLease } from "./leader-lease.ts";
 import { LeaderTerm } from "./leader-term.ts";
-import { LogHolds } from "./log-holds.ts";
-import type { HeldLog } from "./log-holds.ts";
+import { LogRetentionTracker } from "./log-holds.ts";
+import type { LogRetentionHandle } from "./log-holds.ts";
 import { LogSpaceGuard } from "./log-space-guard.ts";
 import { encodeHeartbeat, ClusterMembers } from "./members.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import { encodeNodeResponse, sendNodeRequest, decodeNodeRequest } from "./node-request.ts";
 import type { NodeRequest } from "./node-request.ts";
 import { NodeRows } from "./node-rows.ts";
-import { nodeViews } from "./node-views.ts";
+import { buildNodeViews } from "./node-views.ts";
 import { ReplicaCheck } from "./replica-check.ts";
 import { encodeRowPage } from "./row-pages.ts";
 
@@ -53,10 +53,10 @@ export class ClusterNode {
   readonly #lease: LeaderLease;
   readonly #members: ClusterMembers;
   readonly #logSpace: LogSpaceGuard;
-  readonly #holds = new LogHolds();
+  readonly #holds = new LogRetentionTracker();
   readonly #rows: NodeRows;
   readonly #divergence: DivergenceHandler;
-  #role: Role = "following";
+  #role: NodeRole = "following";
   readonly #following: FollowerLoop;
   readonly #election: Election;
   readonly #term: LeaderTerm;
@@ -139,7 +139,7 @@ export class ClusterNode {
     return new ClusterNode(options, await NodeRows.open(options));
   }
 
-  get role(): Role {
+  get role(): NodeRole {
     return this.#role;
   }
 
@@ -205,7 +205,7 @@ export class ClusterNode {
     const role = this.#reportedRole;
     const { isFull } = this.#disk;
     const own: NodeView = { name, role, index, recordsBehind, lagMs, addresses, isFull };
-    const nodes = nodeViews(own, this.#members, this.leader);
+    const nodes = buildNodeViews(own, this.#members, this.leader);
     const {
       ageMs,
       claim: { epoch },
@@ -257,7 +257,7 @@ export class ClusterNode {
    * Makes the leader, whichever node that is, retain the log after the given record. The default is
    * the last flushed record. Throws UNAVAILABLE while this node is copying rows.
    */
-  holdLog(after: number = this.#options.base.appliedIndex): HeldLog {
+  holdLog(after: number = this.#options.base.appliedIndex): LogRetentionHandle {
     this.#assertCopyable();
     const stream = this.#options.log;
     const { wholeFrom } = this.#rows;
@@ -378,12 +378,12 @@ export class ClusterNode {
     await this.#pause(RETRY_MS);
   }
 
-  #become(role: Role): void {
+  #become(role: NodeRole): void {
     if (role === this.#role) return;
     // While the node has no usable rows, run its servers on an empty placeholder, so that it still
     // forwards clients and reports its status.
     if (!lacksRows(role)) this.#stopForwarding?.();
-    else if (!lacksRows(this.#role)) this.#stopForwarding = this.#servers.serve(noRows);
+    else if (!lacksRows(this.#role)) this.#stopForwarding = this.#servers.serve(emptyFollowerRows);
     this.#role = role;
     this.#options.onRole?.(role);
   }

@@ -1,7 +1,7 @@
 /** The status of a cluster as one node sees it, for operators and clients. */
 
 /** The role of a node. A "diverged" node has records that the log has lost, and serves no data. */
-export type Role = "joining" | "diverged" | "following" | "taking over" | "leading" | "stopped";
+export type NodeRole = "joining" | "diverged" | "following" | "taking over" | "leading" | "stopped";
 
 /** Whether a node in this role has no rows that it could serve. */
 export function lacksRows(role: NodeView["role"]): boolean {
@@ -17,7 +17,7 @@ export interface NodeView {
    * The node's role. It is "gone" if no heartbeat has arrived for several seconds, and "paused" for
    * a leader that serves no requests because its lease has expired.
    */
-  readonly role: Role | "gone" | "paused";
+  readonly role: NodeRole | "gone" | "paused";
   /** The index of the newest record that the node has. */
   readonly index: number;
   readonly recordsBehind: number;

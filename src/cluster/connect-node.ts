@@ -5,8 +5,8 @@
 import { isError } from "../base/any-realm.ts";
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
-import { streamReplicaCount, versionProblem } from "./broker-findings.ts";
-import { brokerReport } from "./broker-report.ts";
+import { streamReplicaCount, natsVersionProblem } from "./broker-findings.ts";
+import { collectBrokerReport } from "./broker-report.ts";
 import type { BrokerOptions, BrokerReport } from "./broker-report.ts";
 import { NatsBrokerSpace } from "./broker-space.ts";
 import type { BrokerSpace } from "./broker-space.ts";
@@ -20,11 +20,11 @@ import { RealClock } from "../ports/real-clock.ts";
 import { checkNatsPermissions } from "./check-permissions.ts";
 import type { BackgroundLeaseRenewer } from "./lease-claim.ts";
 import { leaveCutOffBrokers } from "./leave-broker.ts";
-import { natsBrokerSwitcher } from "./nats-broker-switcher.ts";
+import { createNatsBrokerSwitcher } from "./nats-broker-switcher.ts";
 import { NatsPeers } from "./nats-peers.ts";
 import type { LeaseRenewerOptions } from "./nats-lease-renewer.ts";
-import { natsStreamAdmin } from "./nats-stream-admin.ts";
-import type { Peers } from "./peers.ts";
+import { createNatsStreamAdmin } from "./nats-stream-admin.ts";
+import type { PeerMessaging } from "./peers.ts";
 import { LeaseRenewerThread } from "./lease-renewer-thread.ts";
 import type { StreamAdmin } from "./stream-reconciler.ts";
 import { watchConnection } from "./watch-connection.ts";
@@ -64,11 +64,11 @@ export interface NodeConnection {
    * Reports whether the node can reach only a minority of the NATS servers (see leave-broker.ts).
    */
   readonly brokers: { readonly isInMinority: boolean };
-  readonly peers: Peers;
+  readonly peers: PeerMessaging;
   readonly brokerSpace: BrokerSpace;
   readonly streamAdmin: StreamAdmin;
   /** Opens messaging with the processes of all shards, in which this process is called `name`. */
-  allPeers(name: string): Peers;
+  allPeers(name: string): PeerMessaging;
   logOf(shard: number): Promise<ShardStream>;
   /** Reports lost and restored connections, and errors that the servers send. */
   watch(tell: (message: string) => void): void;
@@ -92,7 +92,7 @@ export async function connectNode(
   });
   const brokers = { isInMinority: false };
   if (servers.length > 1) {
-    const choice = natsBrokerSwitcher(connection, place, preference);
+    const choice = createNatsBrokerSwitcher(connection, place, preference);
     const onMinority = (isSo: boolean): void => void (brokers.isInMinority = isSo);
     void leaveCutOffBrokers(choice, new RealClock(), { warn, onMinority });
   }
@@ -120,7 +120,7 @@ export async function connectNode(
     const standIn = leaseProgram
       ? new LeaseRenewerThread(leaseProgram, standInPlace, warn)
       : undefined;
-    const report = () => brokerReport(connection, place);
+    const report = () => collectBrokerReport(connection, place);
     const close = async () => void (await Promise.all([standIn?.close(), connection.close()]));
     const watch = (tell: (message: string) => void) => {
       void watchConnection(connection, new RealClock(), tell);
@@ -131,7 +131,13 @@ export async function connectNode(
       return ofShards;
     };
     const logOf = async (other: number) => (await openLog(String(other))).stream;
-    const streams = { log, logMadeAt, leases, logOf, streamAdmin: natsStreamAdmin(connection) };
+    const streams = {
+      log,
+      logMadeAt,
+      leases,
+      logOf,
+      streamAdmin: createNatsStreamAdmin(connection),
+    };
     const brokerSpace = new NatsBrokerSpace(connection, place, warn);
     return { ...streams, standIn, brokers, brokerSpace, peers, allPeers, report, close, watch };
   } catch (error) {
@@ -190,6 +196,6 @@ function handshakeAdvice(problem: string, tls: NatsTls | undefined): string {
 }
 
 function checkVersion(version = ""): void {
-  const problem = versionProblem(version);
+  const problem = natsVersionProblem(version);
   if (problem !== undefined) throw new CronosError("INVALID_ARGUMENT", problem);
 }

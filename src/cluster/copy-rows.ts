@@ -40,7 +40,7 @@ export interface CopyProgress {
 /** Keeps the progress of a copy across restarts. */
 export type CopyProgressFile = StateFile<CopyProgress>;
 
-export interface CopyOptions {
+export interface RowCopyOptions {
   readonly base: BaseTree;
   readonly file: CopyProgressFile;
   /**
@@ -55,7 +55,7 @@ export interface CopyOptions {
 export const initialCopyProgress: CopyProgress = { next: "", from: undefined, wholeFrom: 0 };
 
 /** Copies all key ranges, resuming an interrupted copy. */
-export async function copyRows(options: CopyOptions): Promise<CopyProgress> {
+export async function copyRows(options: RowCopyOptions): Promise<CopyProgress> {
   const { base, file, newestIndex } = options;
   let place = await file.read();
   if (place === undefined) {
@@ -80,7 +80,7 @@ export async function copyRows(options: CopyOptions): Promise<CopyProgress> {
   return place;
 }
 
-type Ask = CopyOptions["ask"];
+type Ask = RowCopyOptions["ask"];
 
 /**
  * Wraps `ask` so that requests take only half of the time. The source node also serves clients, and
@@ -97,7 +97,7 @@ export function throttleRequests(clock: Clock, ask: Ask): Ask {
 
 /** Fetches pages into `rows` until they fill one batch or the last key is reached. */
 async function fetchPages(
-  { ask }: CopyOptions,
+  { ask }: RowCopyOptions,
   { start, rows }: { readonly start: Key; readonly rows: Memtable },
 ): Promise<{ readonly next: Key | undefined; readonly from: LogIndex }> {
   let next: Key | undefined = start;

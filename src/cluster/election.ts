@@ -4,7 +4,7 @@
  */
 import { toCronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { Role } from "./cluster-view.ts";
+import type { NodeRole } from "./cluster-view.ts";
 import { waitUntilReadyToLead } from "./hand-over-waits.ts";
 import type { LeaderLease } from "./leader-lease.ts";
 import type { ClusterMembers } from "./members.ts";
@@ -15,14 +15,14 @@ import { electionDelayMs } from "./election-delay.ts";
 /** The maximum number of lease requests in flight. */
 const LEASE_REQUESTS_MAX = 5;
 
-export interface ElectionParts {
+export interface ElectionDependencies {
   readonly name: string;
   readonly clock: Clock;
   readonly timeoutMs: number;
   readonly lease: LeaderLease;
   readonly members: ClusterMembers;
   readonly rows: Pick<NodeRows, "isChecked">;
-  readonly node: { readonly role: Role; readonly index: number };
+  readonly node: { readonly role: NodeRole; readonly index: number };
   /** Returns whether the node is shutting down, and must not become the leader again. */
   readonly isRetired: () => boolean;
   /** Ends the node's current role. It is called when the node wins or loses the lease. */
@@ -32,14 +32,14 @@ export interface ElectionParts {
 export class Election {
   /** Whether the node has acquired the lease but not yet started the takeover. */
   isElected = false;
-  readonly #parts: ElectionParts;
+  readonly #parts: ElectionDependencies;
   readonly #lease: LeaderLease;
   readonly #backOff: TakeoverBackOff;
   #epochSeen = 0;
   #requestsInFlight = 0;
   #isTaking = false;
 
-  constructor(parts: ElectionParts) {
+  constructor(parts: ElectionDependencies) {
     this.#parts = parts;
     this.#lease = parts.lease;
     this.#backOff = new TakeoverBackOff(parts.clock);

@@ -3,18 +3,18 @@ import { CronosError, toCronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
 import type { ClusterMembers, Heartbeat } from "./members.ts";
-import type { Leader } from "./node-options.ts";
+import type { LeaderServices } from "./node-options.ts";
 import { sendNodeRequest } from "./node-request.ts";
-import type { Peers } from "./peers.ts";
+import type { PeerMessaging } from "./peers.ts";
 
 /** The time limit for the leader's preparation. The handover proceeds even if it is exceeded. */
 const PREPARE_MS_MAX = 2_000;
 
 export interface OutgoingLeader {
   readonly clock: Clock;
-  readonly peers: Peers;
+  readonly peers: PeerMessaging;
   readonly members: ClusterMembers;
-  readonly leader: Leader | undefined;
+  readonly leader: LeaderServices | undefined;
   /** Returns the index of the leader's newest record. */
   readonly index: () => number;
   /** The time that a candidate has to become ready. Its response may take the same time again. */

@@ -8,15 +8,15 @@ import type { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { StreamFollower } from "../log/jetstream/stream-follower.ts";
 import { Follower } from "../shard/follower.ts";
-import type { ApplyGate } from "./apply-gate.ts";
+import type { FollowerPauser } from "./apply-gate.ts";
 import type { FollowerServers } from "./follower-servers.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import type { NodeRows } from "./node-rows.ts";
 
-export interface FollowerLoopParts {
+export interface FollowerLoopDependencies {
   readonly rows: NodeRows;
   readonly servers: FollowerServers;
-  readonly gate: ApplyGate;
+  readonly gate: FollowerPauser;
   /** Called when the rows have been verified to match the history of the log stream. */
   readonly onChecked: () => void;
   readonly onEpoch: (epoch: number) => void;
@@ -26,11 +26,11 @@ export class FollowerLoop {
   /** The follower that applies the records. It is set only while run() is running. */
   follower: Follower | undefined;
   readonly #options: ClusterNodeOptions;
-  readonly #parts: FollowerLoopParts;
+  readonly #parts: FollowerLoopDependencies;
   #source: StreamFollower | undefined;
   #flushError: string | undefined;
 
-  constructor(options: ClusterNodeOptions, parts: FollowerLoopParts) {
+  constructor(options: ClusterNodeOptions, parts: FollowerLoopDependencies) {
     this.#options = options;
     this.#parts = parts;
   }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FollowerServers, noRows } from "./follower-servers.ts";
+import { FollowerServers, emptyFollowerRows } from "./follower-servers.ts";
 
 test("FollowerServers closes a stopped server, even if it was stopped while starting", async () => {
   const closed: boolean[] = [];
@@ -9,20 +9,20 @@ test("FollowerServers closes a stopped server, even if it was stopped while star
     follow: async ({ isEmpty = false }) => ({ close: async () => void closed.push(isEmpty) }),
     onError: ({ message }) => void errors.push(message),
   });
-  servers.serve(noRows)();
-  const end = servers.serve({ ...noRows, isEmpty: false });
+  servers.serve(emptyFollowerRows)();
+  const end = servers.serve({ ...emptyFollowerRows, isEmpty: false });
   await new Promise(setImmediate);
   assert.deepEqual(closed, [true]);
   end();
   await servers.closed();
   assert.deepEqual(closed, [true, false]);
-  assert.deepEqual([...noRows.snapshot().range("", undefined)], []);
+  assert.deepEqual([...emptyFollowerRows.snapshot().range("", undefined)], []);
 
   const failing = new FollowerServers({
     follow: () => Promise.reject(new Error("No port")),
     onError: ({ message }) => void errors.push(message),
   });
-  failing.serve(noRows);
+  failing.serve(emptyFollowerRows);
   await failing.closed();
   assert.equal(errors.length, 1);
 });

@@ -13,7 +13,7 @@ interface Serving {
 }
 
 /** The empty placeholder that a node serves while it has no usable rows. */
-export const noRows: FollowerRows = {
+export const emptyFollowerRows: FollowerRows = {
   index: logIndex(0),
   isEmpty: true,
   snapshot: () => ({ get: () => undefined, range: () => [], release: () => {} }),

@@ -1,5 +1,5 @@
 /** Plans leadership transfers so that all nodes lead about the same number of shards. */
-import { holdersOf, isHolder } from "./assignment.ts";
+import { nodesStoringShard, nodeStoresShard } from "./assignment.ts";
 import type { ReplicaAssignment } from "./assignment.ts";
 import { findShardLeader } from "./roster.ts";
 import type { ShardReplica } from "./roster.ts";
@@ -39,11 +39,11 @@ export function planHandOvers(
   for (const leader of leaders) {
     const { shard, node } = leader;
     const mayLead = (name: string): boolean => {
-      return !drained.includes(name) && isHolder(wishes, shard, name);
+      return !drained.includes(name) && nodeStoresShard(wishes, shard, name);
     };
     const able = replicas
       .filter((each) => each.shard === shard && each.role === "following")
-      .filter((each) => holdersOf(wishes, shard) === undefined || each.isCurrent === true)
+      .filter((each) => nodesStoringShard(wishes, shard) === undefined || each.isCurrent === true)
       .map((each) => each.node)
       .filter((each) => mayLead(each))
       .sort((a, b) => loadOf(a) - loadOf(b) || (a < b ? -1 : 1));

@@ -15,7 +15,7 @@ import { awaitWithTimeout } from "../ports/sleep.ts";
 import { LINK_VERSION } from "./link.ts";
 import type { NodeStream } from "./node-stream.ts";
 import { NodeStreams } from "./node-streams.ts";
-import type { Peers } from "./peers.ts";
+import type { PeerMessaging } from "./peers.ts";
 import { findShardLeader, peerName } from "./roster.ts";
 import type { ReplicaRoster, ShardReplica } from "./roster.ts";
 
@@ -24,10 +24,10 @@ const LEASE_POLL_MS = 20;
 
 type Leadership = Pick<ShardReplica, "shard" | "epoch">;
 
-export interface LeaderNetworkParts {
+export interface LeaderNetworkDependencies {
   readonly clock: Clock;
   readonly random: Random;
-  readonly peers: Peers;
+  readonly peers: PeerMessaging;
   readonly roster: ReplicaRoster;
   readonly own: () => ShardReplica;
   /** Returns whether this process leads its shard and has a valid lease. */
@@ -35,13 +35,13 @@ export interface LeaderNetworkParts {
 }
 
 export class LeaderNetwork implements Network {
-  readonly #parts: LeaderNetworkParts;
+  readonly #parts: LeaderNetworkDependencies;
   readonly #streams: NodeStreams;
   /** The open streams, each with the shard and epoch of its remote end. */
   readonly #open = new Map<NodeStream, Leadership>();
   #accept: ((channel: Channel) => void) | undefined;
 
-  constructor(parts: LeaderNetworkParts) {
+  constructor(parts: LeaderNetworkDependencies) {
     this.#parts = parts;
     const onStream = (port: string, stream: NodeStream): boolean =>
       this.#acceptStream(port, stream);

@@ -11,9 +11,9 @@ import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
 import { findSuccessor } from "./find-successor.ts";
 import type { LeaderLease } from "./leader-lease.ts";
-import type { LogHolds } from "./log-holds.ts";
+import type { LogRetentionTracker } from "./log-holds.ts";
 import type { ClusterMembers } from "./members.ts";
-import type { ClusterNodeOptions, Leader } from "./node-options.ts";
+import type { ClusterNodeOptions, LeaderServices } from "./node-options.ts";
 import { sendNodeRequest } from "./node-request.ts";
 import type { NodeRows } from "./node-rows.ts";
 
@@ -22,12 +22,12 @@ const FULL_DISK_RETRY_MS = 10_000;
 /** How long a leader that steps down gracefully waits for appends with an unknown outcome. */
 const CLOSE_MS_MAX = 10_000;
 
-export interface LeaderTermParts {
+export interface LeaderTermDependencies {
   readonly timeoutMs: number;
   readonly lease: LeaderLease;
   readonly members: ClusterMembers;
   readonly rows: NodeRows;
-  readonly holds: LogHolds;
+  readonly holds: LogRetentionTracker;
   /** Returns the index of the node's newest record. */
   readonly index: () => number;
   /** Returns whether the node is the leader and holds a valid lease. */
@@ -45,15 +45,15 @@ export interface LeaderTermParts {
 export class LeaderTerm {
   /** The writable log, which exists only while this node is the leader. */
   log: StreamLog | undefined;
-  leader: Leader | undefined;
+  leader: LeaderServices | undefined;
   readonly #options: ClusterNodeOptions;
-  readonly #parts: LeaderTermParts;
+  readonly #parts: LeaderTermDependencies;
   readonly #lease: LeaderLease;
   /** The node that the leader is handing over to. */
   #successor: string | undefined;
   #handOverNotBefore = 0;
 
-  constructor(options: ClusterNodeOptions, parts: LeaderTermParts) {
+  constructor(options: ClusterNodeOptions, parts: LeaderTermDependencies) {
     this.#options = options;
     this.#parts = parts;
     this.#lease = parts.lease;

@@ -11,7 +11,7 @@ import type { LeaseRenewerOptions } from "./nats-lease-renewer.ts";
  * The message that the renewal thread receives each time the main thread signals that it is
  * running. It is null when the lease has ended.
  */
-export type LeaseBeatMessage = {
+export type LeaseHeartbeatMessage = {
   readonly held: LeaseRenewal;
   readonly place: LeaseRenewerOptions;
 } | null;
@@ -35,7 +35,8 @@ export class LeaseRenewerThread implements BackgroundLeaseRenewer {
   }
 
   beat(held: LeaseRenewal | undefined): void {
-    const message: LeaseBeatMessage = held === undefined ? null : { held, place: this.#place() };
+    const message: LeaseHeartbeatMessage =
+      held === undefined ? null : { held, place: this.#place() };
     this.#port.postMessage(message, []);
   }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { SimulatedNetwork } from "../ports/simulated-network.ts";
-import { Links, RESTART_MS_MAX } from "./links.ts";
+import { Links, RESTART_WAIT_MS_MAX } from "./links.ts";
 
 function processes() {
   const clock = new SimulatedClock();
@@ -44,7 +44,7 @@ test("requests wait for a restarting process, up to a timeout", async () => {
   await clock.advance(100);
   assert.equal(first.links.whenUp(1), undefined);
   second.host.die();
-  await clock.advance(RESTART_MS_MAX - 1);
+  await clock.advance(RESTART_WAIT_MS_MAX - 1);
   const waiting = first.links.whenUp(1);
   assert.ok(waiting !== undefined);
   await clock.advance(2);

@@ -23,9 +23,9 @@ const FAST_REDIAL = { failures: 40, ms: 10 };
 const SLOW_REDIAL = { failures: 130, ms: 1_000 };
 const DELIVERY_MS_MAX = 2_000;
 /** How long requests wait for a process to restart after it has exited. */
-export const RESTART_MS_MAX = 10_000;
+export const RESTART_WAIT_MS_MAX = 10_000;
 
-export interface LinksParts {
+export interface LinksDependencies {
   /** The shard number of this process. */
   readonly own: number;
   readonly network: Network;
@@ -98,7 +98,7 @@ export class Links {
   /** Converts an error before it is sent to a remote caller. See LinkHost. */
   describe: (error: unknown) => CronosError = toCronosError;
   handshake: LinkHandshake | undefined;
-  readonly #parts: LinksParts;
+  readonly #parts: LinksDependencies;
   readonly #links: (Link | undefined)[] = [];
   /** The links whose handshake is not complete. */
   readonly #waiting = new Set<Link>();
@@ -113,7 +113,7 @@ export class Links {
   #listening: NetworkListener | undefined;
   #isClosed = false;
 
-  constructor(parts: LinksParts) {
+  constructor(parts: LinksDependencies) {
     this.#parts = parts;
     this.own = parts.own;
   }
@@ -321,7 +321,7 @@ export class Links {
 
   #beginOutage(shard: number): void {
     const gap: Outage = { over: undefined, end: () => {} };
-    const timer = this.#parts.clock.after(RESTART_MS_MAX, () => gap.end());
+    const timer = this.#parts.clock.after(RESTART_WAIT_MS_MAX, () => gap.end());
     gap.over = new Promise((resolve) => {
       gap.end = () => {
         timer.cancel();
@@ -341,7 +341,7 @@ function withShard(error: CronosError, shard: number): CronosError {
 }
 
 /** Creates an array with one value for each possible shard process. */
-export function createPerShard<T>(make: () => T): T[] {
+export function createPerShardArray<T>(make: () => T): T[] {
   return Array.from({ length: SHARDS_MAX }, make);
 }
 

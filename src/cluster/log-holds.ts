@@ -5,7 +5,7 @@ import type { ShardStream } from "../log/jetstream/shard-stream.ts";
  * A backup's handle that keeps the cluster's log from being trimmed. The records are retained until
  * release(), within the leader's size limit.
  */
-export interface HeldLog {
+export interface LogRetentionHandle {
   readonly stream: ShardStream;
   /** The record up to which the log must be applied to make the node's rows on disk consistent. */
   readonly wholeFrom: number;
@@ -17,23 +17,23 @@ export interface HeldLog {
    * Reads the store's files from the node that retains the log. It is present only if that is
    * another node.
    */
-  readonly readStore?: (() => StorePieces) | undefined;
+  readonly readStore?: (() => StoreFileChunks) | undefined;
   release(): void;
 }
 
-export type StorePiece =
+export type StoreFileChunk =
   | { readonly kind: "file"; readonly path: string }
   | { readonly kind: "bytes"; readonly bytes: Uint8Array };
 
 /** The store contains all records up to `min`, and no data of records after `max`. */
-export interface AppliedRange {
+export interface AppliedIndexRange {
   readonly min: number;
   readonly max: number;
 }
 
-export type StorePieces = AsyncGenerator<StorePiece, AppliedRange>;
+export type StoreFileChunks = AsyncGenerator<StoreFileChunk, AppliedIndexRange>;
 
-export class LogHolds {
+export class LogRetentionTracker {
   readonly #holds = new Set<{ readonly after: number }>();
 
   /** Retains the records that follow `after`. Returns a function that releases the hold. */

@@ -38,7 +38,7 @@ const SENT_BYTES_MIN = BYTES_MIN / 8;
  */
 const RESERVE_BYTES_MAX = 64 * 1024 * 1024;
 
-export interface LogSpaceGuardParts {
+export interface LogSpaceGuardDependencies {
   readonly stream: ShardStream;
   readonly clock: Clock;
   readonly brokerSpace?: BrokerSpace | undefined;
@@ -52,7 +52,7 @@ export interface LogSpaceGuardParts {
 }
 
 export class LogSpaceGuard {
-  readonly #parts: LogSpaceGuardParts;
+  readonly #parts: LogSpaceGuardDependencies;
   /**
    * The combined size of all shards' logs when the NATS servers first rejected a message for lack
    * of space.
@@ -76,7 +76,7 @@ export class LogSpaceGuard {
   #isBusy = false;
   #hasWarned = false;
 
-  constructor(parts: LogSpaceGuardParts) {
+  constructor(parts: LogSpaceGuardDependencies) {
     this.#parts = parts;
     parts.brokerSpace?.onFull((logsBytes) => this.#onFullReport(logsBytes));
   }

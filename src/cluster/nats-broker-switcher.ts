@@ -12,7 +12,7 @@ import type { BrokerSwitcher } from "./leave-broker.ts";
 import { hasQuorum } from "./stream-views.ts";
 
 /** `preference` must be the object with which the connection was created. */
-export function natsBrokerSwitcher(
+export function createNatsBrokerSwitcher(
   connection: NatsConnection,
   place: BrokerOptions,
   preference: ServerPreference,

@@ -19,7 +19,7 @@ import { RealClock } from "../ports/real-clock.ts";
 import { defaultClusterTimeouts } from "./deadlines.ts";
 import { ChunkedResponses } from "./chunked-responses.ts";
 import type { ResponseChunk } from "./chunked-responses.ts";
-import type { Peers } from "./peers.ts";
+import type { PeerMessaging } from "./peers.ts";
 
 /**
  * The factor by which the timeout is extended, because answering a transfer involves requests to
@@ -52,7 +52,7 @@ export interface SentHeartbeat {
   readonly data: Uint8Array;
 }
 
-export class NatsPeers implements Peers {
+export class NatsPeers implements PeerMessaging {
   lastHeartbeat: SentHeartbeat | undefined;
   readonly #connection: NatsConnection;
   readonly #subject: string;

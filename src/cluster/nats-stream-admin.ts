@@ -10,7 +10,7 @@ import type { StreamAdmin } from "./stream-reconciler.ts";
  */
 const CHANGE_MS_MAX = 10_000;
 
-export function natsStreamAdmin(connection: NatsConnection): StreamAdmin {
+export function createNatsStreamAdmin(connection: NatsConnection): StreamAdmin {
   const timeout = CHANGE_MS_MAX;
   return {
     // Send the raw JetStream request, because the client library has no method for it.

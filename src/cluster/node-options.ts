@@ -8,19 +8,19 @@ import type { Random } from "../ports/random.ts";
 import type { DiskSpace } from "../shard/disk-reserve.ts";
 import type { FollowerRows } from "../shard/follower-shard.ts";
 import type { Replica } from "../shard/replica.ts";
-import type { LeaderParts } from "../shard/shard-options.ts";
+import type { LeaderShardOptions } from "../shard/shard-options.ts";
 import type { BaseTree, ReadView } from "../store/base-tree.ts";
 import type { BrokerSpace } from "./broker-space.ts";
-import type { ClientAddresses, Role } from "./cluster-view.ts";
+import type { ClientAddresses, NodeRole } from "./cluster-view.ts";
 import type { CopyProgressFile } from "./copy-rows.ts";
 import type { ClusterTimeouts } from "./deadlines.ts";
 import type { BackgroundLeaseRenewer } from "./lease-claim.ts";
-import type { Peers } from "./peers.ts";
+import type { PeerMessaging } from "./peers.ts";
 import type { DurableRows } from "./replica-check.ts";
 import type { StateFile } from "./state-file.ts";
 
 /** The database and services that run while the node is the leader. */
-export interface Leader {
+export interface LeaderServices {
   /** Does work in advance that shortens the coming handover. The leader keeps serving. */
   prepare?(): Promise<void>;
   /** Writes the rows that are in memory to the base tree. */
@@ -44,7 +44,7 @@ export interface ClusterNodeOptions {
   readonly brokers?: { readonly isInMinority: boolean };
   /** Reads the database id from the rows, so that lease claims can include it. */
   readonly databaseIdOf?: (rows: ReadView) => string | undefined;
-  readonly peers: Peers;
+  readonly peers: PeerMessaging;
   readonly brokerSpace?: BrokerSpace | undefined;
   readonly deadlines?: ClusterTimeouts | undefined;
   /** The node's base tree. Closing the node does not close it. */
@@ -58,12 +58,12 @@ export interface ClusterNodeOptions {
   readonly disk?: DiskSpace | undefined;
   /** Where clients reach this node. */
   readonly addresses?: ClientAddresses;
-  readonly lead: (log: Log, parts: LeaderParts) => Promise<Leader>;
+  readonly lead: (log: Log, parts: LeaderShardOptions) => Promise<LeaderServices>;
   /** Starts a server on the follower's rows. Closing that server does not delay a takeover. */
-  readonly follow?: (rows: FollowerRows) => Promise<Leader>;
+  readonly follow?: (rows: FollowerRows) => Promise<LeaderServices>;
   /** Receives the replica at a clean shutdown, so that it can be saved for the next start. */
   readonly onRowsLeft?: (replica: Replica, history: LocalHistory) => Promise<void>;
-  readonly onRole?: (role: Role) => void;
+  readonly onRole?: (role: NodeRole) => void;
   /** Called when a leader stops serving because its lease has expired, and when it resumes. */
   readonly onPause?: (isPaused: boolean) => void;
   /** Called when the node finds that it is cut off (cut-off-detector.ts), and when that is over. */

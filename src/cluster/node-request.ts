@@ -16,7 +16,7 @@
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import { tryOrUndefined } from "../base/or-undefined.ts";
-import type { Peers } from "./peers.ts";
+import type { PeerMessaging } from "./peers.ts";
 
 export type NodeRequest =
   | { readonly kind: "ready"; readonly index: number }
@@ -41,7 +41,7 @@ const kindBytes = 4;
  * UNAVAILABLE if there is no valid response.
  */
 export async function sendNodeRequest(
-  peers: Peers,
+  peers: PeerMessaging,
   node: string,
   request: NodeRequest,
 ): Promise<string> {
@@ -57,7 +57,7 @@ export async function sendNodeRequest(
  * Throws INVALID_ARGUMENT if another process already uses this node name. Call it before starting
  * the node.
  */
-export async function rejectDuplicateNodeName(peers: Peers, node: string): Promise<void> {
+export async function rejectDuplicateNodeName(peers: PeerMessaging, node: string): Promise<void> {
   const answer = await sendNodeRequest(peers, node, { kind: "present" }).catch(() => undefined);
   if (answer === undefined) return;
   throw new CronosError(

@@ -24,7 +24,7 @@ import type { Clock, Timer } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
 import { frameKinds, NodeStream, serializableEndpoints } from "./node-stream.ts";
 import type { ConnectionEndpoints, Frame, NodeStreamOptions } from "./node-stream.ts";
-import type { Peers } from "./peers.ts";
+import type { PeerMessaging } from "./peers.ts";
 
 const ID_BYTES = 12;
 const ID_AT = 2;
@@ -46,7 +46,7 @@ export interface StreamRequest {
 export interface NodeStreamsOptions {
   readonly clock: Clock;
   readonly random: Random;
-  readonly peers: Pick<Peers, "send" | "onMessage">;
+  readonly peers: Pick<PeerMessaging, "send" | "onMessage">;
   readonly node: string;
   /** Called with each stream that another node opens. It returns false to reject the stream. */
   readonly onStream: (port: string, stream: NodeStream) => boolean;

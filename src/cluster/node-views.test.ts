@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nodeViews } from "./node-views.ts";
+import { buildNodeViews } from "./node-views.ts";
 
-test("nodeViews() shows one leader, which has all records", () => {
+test("buildNodeViews() shows one leader, which has all records", () => {
   const own = { name: "n2", role: "following", index: 9, recordsBehind: 0, lagMs: 0 } as const;
   const news = { silentMs: 0, applied: 0, isJoining: false, role: "leading", leads: true } as const;
   const all = [
@@ -10,7 +10,11 @@ test("nodeViews() shows one leader, which has all records", () => {
     { ...news, node: "n1", index: 5, isLive: true },
     { ...news, node: "n0", index: 4, isLive: false },
   ];
-  const views = nodeViews({ ...own, addresses: {}, isFull: false }, { all, newestIndex: 7 }, "n3");
+  const views = buildNodeViews(
+    { ...own, addresses: {}, isFull: false },
+    { all, newestIndex: 7 },
+    "n3",
+  );
   const shown = views.map(({ name, role, index, recordsBehind }) => {
     return `${name} ${role} ${index} ${recordsBehind}`;
   });

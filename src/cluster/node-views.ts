@@ -3,7 +3,7 @@ import type { NodeView } from "./cluster-view.ts";
 import type { ClusterMembers } from "./members.ts";
 
 /** Returns the nodes sorted by name. `leader` is the known holder of the lease. */
-export function nodeViews(
+export function buildNodeViews(
   own: NodeView,
   members: Pick<ClusterMembers, "all" | "newestIndex">,
   leader: string | undefined,

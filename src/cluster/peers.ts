@@ -2,7 +2,7 @@
  * The interface for messaging between nodes. nats-peers.ts implements it over the log's NATS
  * connection, and test/support/simulated-peers.ts for simulations.
  */
-export interface Peers {
+export interface PeerMessaging {
   /** Broadcasts a heartbeat to all other nodes. It may arrive late, twice or never. */
   broadcast(news: Uint8Array): void;
   onBroadcast(listener: (news: Buffer) => void): void;

@@ -12,11 +12,11 @@ import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
 import type { ReadView } from "../store/base-tree.ts";
-import { ApplyGate } from "./apply-gate.ts";
+import { FollowerPauser } from "./apply-gate.ts";
 import type { ClusterMembers } from "./members.ts";
 import { sendNodeRequest } from "./node-request.ts";
 import type { NodeRequest } from "./node-request.ts";
-import type { Peers } from "./peers.ts";
+import type { PeerMessaging } from "./peers.ts";
 import { hashRange } from "./range-hash.ts";
 
 /**
@@ -41,10 +41,10 @@ export interface RangeComparison {
   readonly differing: readonly string[];
 }
 
-export interface ReplicaCheckParts {
+export interface ReplicaCheckDependencies {
   readonly name: string;
   readonly clock: Clock;
-  readonly peers: Peers;
+  readonly peers: PeerMessaging;
   readonly members: Pick<ClusterMembers, "live">;
   readonly timeoutMs: number;
   /** Returns the leader's rows, or undefined if this node is not the leader. */
@@ -58,8 +58,8 @@ export interface ReplicaCheckParts {
 }
 
 export class ReplicaCheck {
-  readonly gate: ApplyGate;
-  readonly #parts: ReplicaCheckParts;
+  readonly gate: FollowerPauser;
+  readonly #parts: ReplicaCheckDependencies;
   #differing = new Set<string>();
   /**
    * The state of the background pass: its next key, and the nodes that have matched in all ranges
@@ -69,12 +69,12 @@ export class ReplicaCheck {
   #rangeAt: number;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(parts: ReplicaCheckParts) {
+  constructor(parts: ReplicaCheckDependencies) {
     this.#parts = parts;
     // A follower is paused for up to two timeouts: one for pausing all followers, and one for the
     // hashes.
     const { clock, timeoutMs, followed } = parts;
-    this.gate = new ApplyGate(clock, 2 * timeoutMs, () => followed()?.index ?? -1);
+    this.gate = new FollowerPauser(clock, 2 * timeoutMs, () => followed()?.index ?? -1);
     this.#rangeAt = parts.clock.monotonic() + RANGE_EVERY_MS;
   }
 

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { parseReplicaCount } from "./assignment.ts";
-import type { ShardHolders } from "./assignment.ts";
-import { planNextHolders } from "./replica-moves.ts";
+import type { NodesByShard } from "./assignment.ts";
+import { planReplicaAssignment } from "./replica-moves.ts";
 import type { ShardReplica } from "./roster.ts";
 
 const names = ["a", "b", "c", "d", "e", "f", "g"];
@@ -17,7 +17,7 @@ const clusters = fc.record({
   pin: fc.option(fc.constantFrom(...names), { freq: 2 }),
 });
 
-test("planNextHolders() converges to separate zones and balanced nodes, and removes no holder early", () => {
+test("planReplicaAssignment() converges to separate zones and balanced nodes, and removes no holder early", () => {
   fc.assert(
     fc.property(clusters, ({ replicas, zones, first, dead, drained, pin }) => {
       const zoneOf = (node: string) => zones?.[names.indexOf(node)];
@@ -26,7 +26,7 @@ test("planNextHolders() converges to separate zones and balanced nodes, and remo
       const isLost = (_: number, node: string): boolean => dead.includes(node);
       const count = first.length + 1;
       const wishes = { replicas, count, stored: count, drained, pinned, isLost };
-      let holders: ShardHolders = [[], ...first];
+      let holders: NodesByShard = [[], ...first];
       // A new replica needs one step to catch up.
       for (let before = holders, steps = 0; ; steps++) {
         assert.ok(steps < 300, "The replicas move for ever");
@@ -48,7 +48,7 @@ test("planNextHolders() converges to separate zones and balanced nodes, and remo
               };
             });
         });
-        const next = planNextHolders(running, { ...wishes, holders });
+        const next = planReplicaAssignment(running, { ...wishes, holders });
         for (const [shard, nodes] of next.entries()) {
           if (holders[shard]?.every((node) => nodes.includes(node))) continue;
           const current = running.filter((each) => each.shard === shard && each.isCurrent);
@@ -85,7 +85,7 @@ test("parseReplicaCount() accepts only 2 to 5 and all", () => {
   );
 });
 
-test("planNextHolders() begins only repairs during a handover", () => {
+test("planReplicaAssignment() begins only repairs during a handover", () => {
   const running = [
     [0, "a"],
     [0, "b"],
@@ -97,14 +97,18 @@ test("planNextHolders() begins only repairs during a handover", () => {
   const plan = { replicas: 2, holders: [[], ["a", "b"]], drained: ["a"], pinned: [] };
   const next = (isHandingOver: boolean, lost?: string) => {
     const isLost = (_: number, node: string): boolean => node === lost;
-    return planNextHolders(replicas, { ...plan, count: 2, stored: 2, isHandingOver, isLost }).join(
-      "",
-    );
+    return planReplicaAssignment(replicas, {
+      ...plan,
+      count: 2,
+      stored: 2,
+      isHandingOver,
+      isLost,
+    }).join("");
   };
   assert.deepEqual([next(false), next(true), next(true, "b")], ["a,b,c", "a,b", "a,b,c"]);
 });
 
-test("planNextHolders() does not rely on the replicas of a leader that was just replaced", () => {
+test("planReplicaAssignment() does not rely on the replicas of a leader that was just replaced", () => {
   const holders = [[], ["a", "b", "c"]];
   const counts = { replicas: 2, count: 2, stored: 2 };
   const wishes = { ...counts, holders, drained: [], pinned: [], isLost: () => false };
@@ -114,9 +118,9 @@ test("planNextHolders() does not rely on the replicas of a leader that was just 
       return { shard, node, role, epoch: node === "a" ? 2 : 1, index: 1, isCurrent: true } as const;
     }),
   );
-  assert.deepEqual(planNextHolders(all, wishes), holders);
+  assert.deepEqual(planReplicaAssignment(all, wishes), holders);
   assert.deepEqual(
-    planNextHolders(
+    planReplicaAssignment(
       all.filter(({ node }) => node !== "b"),
       wishes,
     ),

@@ -7,14 +7,14 @@
  * added at once, and other moves run one at a time. Every automatic move either reduces the number
  * of replicas that share a zone or improves the balance between nodes, so the moves terminate.
  */
-import type { ShardHolders } from "./assignment.ts";
+import type { NodesByShard } from "./assignment.ts";
 import { findShardLeader } from "./roster.ts";
 import type { ShardReplica } from "./roster.ts";
 import { shardNumbers, META_SHARD } from "./slot-map.ts";
 
 export interface ReplicaPlacementGoals {
   readonly replicas: number;
-  readonly holders: ShardHolders;
+  readonly holders: NodesByShard;
   /** The number of shards. Only the first `stored` of them may have data. */
   readonly count: number;
   readonly stored: number;
@@ -29,10 +29,10 @@ export interface ReplicaPlacementGoals {
 /**
  * Returns the holders after the next step. They equal `wishes.holders` if nothing can be done now.
  */
-export function planNextHolders(
+export function planReplicaAssignment(
   running: readonly ShardReplica[],
   wishes: ReplicaPlacementGoals,
-): ShardHolders {
+): NodesByShard {
   return new Step(running, wishes).run();
 }
 
@@ -51,7 +51,7 @@ class Step {
     this.#holders = shardNumbers(wishes.count).map(() => []);
   }
 
-  run(): ShardHolders {
+  run(): NodesByShard {
     const { count, holders, replicas } = this.#wishes;
     const shards = shardNumbers(count).slice(1);
     for (const shard of shards) {

@@ -6,16 +6,16 @@ import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import type { HeldLog, StorePieces } from "./log-holds.ts";
+import type { LogRetentionHandle, StoreFileChunks } from "./log-holds.ts";
 import { ReplicaProcess } from "./replica-process.ts";
-import type { ReplicaParts } from "./replica-process.ts";
+import type { ReplicaProcessDependencies } from "./replica-process.ts";
 
 function twoShards() {
   const clock = new SimulatedClock();
   const random = new SeededRandom(1);
   const network = new SimulatedNetwork(random);
   const held = new Set<object>();
-  const node: ReplicaParts["node"] = {
+  const node: ReplicaProcessDependencies["node"] = {
     role: "following",
     epoch: 1,
     index: logIndex(9),
@@ -28,10 +28,14 @@ function twoShards() {
     holdLog: (after = 0) => {
       const log = { wholeFrom: after, newest: 9, release: () => void held.delete(log) };
       held.add(log);
-      return log as HeldLog;
+      return log as LogRetentionHandle;
     },
   };
-  const start = (shard: number, name = "a", more: Partial<ReplicaParts> = {}): ReplicaProcess => {
+  const start = (
+    shard: number,
+    name = "a",
+    more: Partial<ReplicaProcessDependencies> = {},
+  ): ReplicaProcess => {
     const peers = network.connect(`${shard}-${name}`, clock);
     return new ReplicaProcess({ shard, name, node, peers, clock, random, ...more });
   };
@@ -73,7 +77,7 @@ test("ReplicaProcess sends its store to another node, and never the beginning tw
     { kind: "file", path: "store/base.mdb" },
     { kind: "bytes", bytes: Buffer.from("a\nb") },
   ] as const;
-  async function* readStore(): StorePieces {
+  async function* readStore(): StoreFileChunks {
     yield* pieces;
     return { min: 3, max: 4 };
   }

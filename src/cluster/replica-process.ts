@@ -16,15 +16,15 @@ import { CronosError, toCronosError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
-import { holdersOf, isHolder } from "./assignment.ts";
+import { nodesStoringShard, nodeStoresShard } from "./assignment.ts";
 import type { ReplicaAssignment } from "./assignment.ts";
 import type { ClusterNode } from "./cluster-node.ts";
 import { lacksRows } from "./cluster-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { LeaderNetwork } from "./leader-network.ts";
-import type { LinksParts } from "./links.ts";
-import type { AppliedRange, HeldLog, StorePieces } from "./log-holds.ts";
-import type { Peers } from "./peers.ts";
+import type { LinksDependencies } from "./links.ts";
+import type { AppliedIndexRange, LogRetentionHandle, StoreFileChunks } from "./log-holds.ts";
+import type { PeerMessaging } from "./peers.ts";
 import type { RangeComparison, ReplicaCheck } from "./replica-check.ts";
 import { ReplicaProgress } from "./replica-progress.ts";
 import { findShardLeader, peerName, ReplicaRoster } from "./roster.ts";
@@ -41,26 +41,26 @@ type ReplicaRequest =
   | { readonly kind: "read"; readonly id: string; readonly piece: number }
   | { readonly kind: "release"; readonly id: string };
 
-type Held = Pick<HeldLog, "wholeFrom" | "newest">;
+type Held = Pick<LogRetentionHandle, "wholeFrom" | "newest">;
 type Peer = Pick<ShardReplica, "shard" | "node">;
 
 interface Hold {
-  readonly log: HeldLog;
+  readonly log: LogRetentionHandle;
   timer?: Timer;
-  store?: StorePieces;
+  store?: StoreFileChunks;
   piecesRead: number;
 }
 
 interface ReplicaResponse {
   readonly path?: string;
   readonly bytes?: Uint8Array;
-  readonly applied?: AppliedRange;
+  readonly applied?: AppliedIndexRange;
   readonly held?: Held;
   readonly compared?: RangeComparison;
   readonly error?: { readonly code: ErrorCode; readonly message: string };
 }
 
-export interface ReplicaParts {
+export interface ReplicaProcessDependencies {
   readonly shard: number;
   readonly name: string;
   readonly node: Pick<
@@ -69,12 +69,12 @@ export interface ReplicaParts {
     | ("transfer" | "holdLog" | "keepLogFor")
   > & { readonly check: Pick<ReplicaCheck, "differing" | "compare"> };
   /** The messaging with the processes of all shards. */
-  readonly peers: Peers;
+  readonly peers: PeerMessaging;
   readonly clock: Clock;
   readonly random: Random;
   readonly zone?: string | undefined;
   readonly mongo?: string | undefined;
-  readonly readStore?: () => StorePieces;
+  readonly readStore?: () => StoreFileChunks;
   /**
    * Called once when other nodes have replaced this replica, which should then be closed and
    * deleted.
@@ -85,14 +85,14 @@ export interface ReplicaParts {
 export class ReplicaProcess {
   readonly roster: ReplicaRoster;
   readonly network: LeaderNetwork;
-  readonly #parts: ReplicaParts;
+  readonly #parts: ReplicaProcessDependencies;
   readonly #holds = new Map<string, Hold>();
   readonly #progress: ReplicaProgress;
   /** The newest replica assignment that a leader of the meta shard has announced. */
   #announced: Pick<ShardReplica, "epoch" | "index" | "assignment"> = { epoch: 0, index: 0 };
   #isStopping = false;
 
-  constructor(parts: ReplicaParts) {
+  constructor(parts: ReplicaProcessDependencies) {
     const { node, peers, clock } = parts;
     const own = (): ShardReplica => this.#localState();
     this.#parts = parts;
@@ -114,7 +114,7 @@ export class ReplicaProcess {
   }
 
   /** The dependencies that this shard's Links need while this process is the leader. */
-  get linkParts(): Pick<LinksParts, "network" | "addressOf" | "olderNode"> {
+  get linkParts(): Pick<LinksDependencies, "network" | "addressOf" | "olderNode"> {
     const olderNode = (): string | undefined => this.#parts.node.olderNode;
     return { network: this.network, addressOf: String, olderNode };
   }
@@ -158,7 +158,7 @@ export class ReplicaProcess {
     const all = this.roster.replicas.filter((each) => {
       return each.shard === shard && !lacksRows(each.role);
     });
-    const holders = all.filter(({ node }) => isHolder(this.assignment ?? {}, shard, node));
+    const holders = all.filter(({ node }) => nodeStoresShard(this.assignment ?? {}, shard, node));
     const source =
       holders.find(({ node }) => node === name) ??
       holders.find(({ role, isCurrent }) => role === "following" && isCurrent === true) ??
@@ -167,7 +167,7 @@ export class ReplicaProcess {
     if (source !== undefined) return source.node;
     // Fall back to this node if the shard is assigned to it. Its process may have just started, and
     // not have sent a heartbeat yet.
-    if (isHolder(this.assignment ?? {}, shard, name)) return name;
+    if (nodeStoresShard(this.assignment ?? {}, shard, name)) return name;
     throw new CronosError("UNAVAILABLE", `No running node has shard ${shard}`);
   }
 
@@ -179,7 +179,7 @@ export class ReplicaProcess {
     shard: number,
     after?: number,
     node = this.#parts.name,
-  ): Promise<Omit<HeldLog, "stream">> {
+  ): Promise<Omit<LogRetentionHandle, "stream">> {
     const { name, clock, random } = this.#parts;
     const id = Buffer.from(random.bytes(9)).toString("base64");
     const ask = (kind: "hold" | "release") => this.#ask({ shard, node }, { kind, id, after });
@@ -244,7 +244,7 @@ export class ReplicaProcess {
   get #isCurrent(): boolean {
     const { shard, name, node } = this.#parts;
     const { assignment } = this;
-    if (this.#isStopping || !assignment || !isHolder(assignment, shard, name)) return false;
+    if (this.#isStopping || !assignment || !nodeStoresShard(assignment, shard, name)) return false;
     if (node.check.differing.includes(name)) return false;
     return node.role === "leading" || (node.storage.isWhole && this.#progress.keepsUp);
   }
@@ -256,7 +256,7 @@ export class ReplicaProcess {
     const { epoch, index } = this.#announced;
     if (!other.assignment || (other.epoch - epoch || other.index - index) < 0) return;
     this.#announced = other;
-    const holders = holdersOf(other.assignment, shard) ?? [];
+    const holders = nodesStoringShard(other.assignment, shard) ?? [];
     if (holders.length === 0) return;
     node.keepLogFor(holders);
     if (!this.#isSurplus(holders, must(other.assignment.replicas))) return;
@@ -280,7 +280,7 @@ export class ReplicaProcess {
     return mayGo && current.length >= wanted;
   }
 
-  async *#fetchStore(from: Peer, id: string): StorePieces {
+  async *#fetchStore(from: Peer, id: string): StoreFileChunks {
     for (let piece = 0; ; piece++) {
       const { path, bytes, applied } = await this.#ask(from, { kind: "read", id, piece });
       if (applied !== undefined) return applied;

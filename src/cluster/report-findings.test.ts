@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { BrokerFinding } from "./broker-findings.ts";
-import { FindingsReporter } from "./report-findings.ts";
+import { BrokerFindingsReporter } from "./report-findings.ts";
 
-test("FindingsReporter reports each finding once for as long as it persists", async () => {
+test("BrokerFindingsReporter reports each finding once for as long as it persists", async () => {
   const clock = new SimulatedClock();
   const warnings: string[] = [];
   let findings: readonly BrokerFinding[] = [
     { kind: "few copies", text: "few" },
     { kind: "late copies", text: "late" },
   ];
-  const reporter = new FindingsReporter({
+  const reporter = new BrokerFindingsReporter({
     clock,
     report: async () => ({ servers: [], streams: [], findings }),
     warn: (message) => void warnings.push(message),

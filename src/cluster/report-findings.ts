@@ -17,7 +17,7 @@ const transientKinds = new Set<BrokerFinding["kind"]>([
   "streams lost",
 ]);
 
-export class FindingsReporter {
+export class BrokerFindingsReporter {
   readonly #clock: Clock;
   readonly #report: () => Promise<BrokerReport>;
   readonly #warn: (message: string) => void;

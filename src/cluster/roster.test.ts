@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { findShardLeader, missingShard, ReplicaRoster } from "./roster.ts";
+import { findShardLeader, findShardMissingOnNode, ReplicaRoster } from "./roster.ts";
 
 test("ReplicaRoster tracks running processes, picks the newest leader, and ignores old heartbeats", async () => {
   const clock = new SimulatedClock();
@@ -24,7 +24,7 @@ test("ReplicaRoster tracks running processes, picks the newest leader, and ignor
   old.close();
 });
 
-test("missingShard() returns a shard that has a leader and that the node does not follow yet", () => {
+test("findShardMissingOnNode() returns a shard that has a leader and that the node does not follow yet", () => {
   const replica = (node: string, shard: number, role: "leading" | "following" | "joining") => {
     return { node, shard, role, epoch: 1, index: 1 };
   };
@@ -34,8 +34,8 @@ test("missingShard() returns a shard that has a leader and that the node does no
     replica("a", 2, "joining"),
   ];
   const all = [...first, replica("b", 0, "following")];
-  assert.equal(missingShard(all, "b"), 1);
-  assert.equal(missingShard([...all, replica("b", 1, "joining")], "b"), 1);
-  assert.equal(missingShard([...all, replica("b", 1, "following")], "b"), undefined);
-  assert.equal(missingShard(all, "without processes"), undefined);
+  assert.equal(findShardMissingOnNode(all, "b"), 1);
+  assert.equal(findShardMissingOnNode([...all, replica("b", 1, "joining")], "b"), 1);
+  assert.equal(findShardMissingOnNode([...all, replica("b", 1, "following")], "b"), undefined);
+  assert.equal(findShardMissingOnNode(all, "without processes"), undefined);
 });

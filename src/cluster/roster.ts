@@ -4,11 +4,11 @@
  * removal of a replica does.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
-import { isHolder } from "./assignment.ts";
+import { nodeStoresShard } from "./assignment.ts";
 import type { ReplicaAssignment } from "./assignment.ts";
 import { lacksRows } from "./cluster-view.ts";
-import type { Role } from "./cluster-view.ts";
-import type { Peers } from "./peers.ts";
+import type { NodeRole } from "./cluster-view.ts";
+import type { PeerMessaging } from "./peers.ts";
 
 const HEARTBEAT_MS = 400;
 /** A process counts as down when it has sent no heartbeat for this long. */
@@ -17,7 +17,7 @@ const LIVE_MS = 3_500;
 export interface ShardReplica {
   readonly shard: number;
   readonly node: string;
-  readonly role: Role;
+  readonly role: NodeRole;
   /** The epoch of the shard's leader, as known to this replica. */
   readonly epoch: number;
   /** The newest record that the replica has. */
@@ -45,13 +45,13 @@ export function peerName({ shard, node }: Pick<ShardReplica, "shard" | "node">):
 
 export class ReplicaRoster {
   readonly #listeners: ((replica: ShardReplica) => void)[] = [];
-  readonly #peers: Peers;
+  readonly #peers: PeerMessaging;
   readonly #clock: Clock;
   readonly #own: () => ShardReplica;
   readonly #others = new Map<string, { readonly replica: ShardReplica; readonly at: number }>();
   #timer: Timer | undefined;
 
-  constructor(peers: Peers, clock: Clock, own: () => ShardReplica) {
+  constructor(peers: PeerMessaging, clock: Clock, own: () => ShardReplica) {
     this.#peers = peers;
     this.#clock = clock;
     this.#own = own;
@@ -118,7 +118,7 @@ export function shardCountOf(replicas: readonly ShardReplica[] = []): number {
  * Returns a shard that has a leader and is assigned to `node`, but whose rows that node lacks.
  * Returns undefined if there is none, or if the node is not on the roster.
  */
-export function missingShard(
+export function findShardMissingOnNode(
   replicas: readonly ShardReplica[],
   node: string,
   assignment: ReplicaAssignment = {},
@@ -126,7 +126,7 @@ export function missingShard(
   const own = replicas.filter((replica) => replica.node === node);
   const isMissing = ({ shard, role }: ShardReplica): boolean => {
     const has = own.some((each) => each.shard === shard && !lacksRows(each.role));
-    return role === "leading" && !has && isHolder(assignment, shard, node);
+    return role === "leading" && !has && nodeStoresShard(assignment, shard, node);
   };
   return own.length === 0 ? undefined : replicas.find(isMissing)?.shard;
 }

@@ -5,7 +5,7 @@
 import { toCronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
-import type { BrokerFacts, StreamCopies } from "./broker-findings.ts";
+import type { ObservedBrokerState, StreamCopies } from "./broker-findings.ts";
 
 /**
  * The longest interval between checks. Checks are infrequent because each one connects to every
@@ -19,10 +19,10 @@ export interface StreamAdmin {
   setCopies(stream: string, count: number): Promise<void>;
 }
 
-export interface StreamReconcilerParts {
+export interface StreamReconcilerDependencies {
   readonly clock: Clock;
   readonly admin: StreamAdmin;
-  readonly report: () => Promise<BrokerFacts>;
+  readonly report: () => Promise<ObservedBrokerState>;
   /** Returns the wanted number of copies, or undefined if the operator manages the streams. */
   readonly replicas: () => number | undefined;
   readonly replaceAfterMs: number;
@@ -31,7 +31,7 @@ export interface StreamReconcilerParts {
 }
 
 /** Checks and repairs the streams periodically, until `isClosed` returns true. */
-export async function reconcileStreams(parts: StreamReconcilerParts): Promise<void> {
+export async function reconcileStreams(parts: StreamReconcilerDependencies): Promise<void> {
   const { clock, replaceAfterMs, isClosed } = parts;
   const lookMs = Math.min(replaceAfterMs / 4, CHECK_INTERVAL_MS_MAX);
   /** The monotonic time since which each server has been down, by server name. */
@@ -68,7 +68,7 @@ interface Servers {
 async function repair(
   { stream, copies, wanted }: StreamCopies,
   { replicas, up, isLost }: Servers,
-  { admin, warn }: StreamReconcilerParts,
+  { admin, warn }: StreamReconcilerDependencies,
 ): Promise<void> {
   const spare = up.filter((name) => copies.every(({ server }) => server !== name)).length;
   // A new, empty copy can vote, so add one only while all remaining copies have every record.

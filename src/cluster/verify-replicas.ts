@@ -2,7 +2,7 @@
 import { CronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
-import { holdersOf } from "./assignment.ts";
+import { nodesStoringShard } from "./assignment.ts";
 import type { ReplicaAssignment } from "./assignment.ts";
 import type { NodeView } from "./cluster-view.ts";
 import type { RangeComparison } from "./replica-check.ts";
@@ -23,7 +23,7 @@ export interface ReplicaVerification {
   readonly next?: string;
 }
 
-export interface VerifyParts {
+export interface VerifyReplicasDependencies {
   readonly clock: Clock;
   readonly shardCount: number;
   /** Returns the nodes that should have the rows of a shard. */
@@ -43,7 +43,7 @@ export function expectedNodes(
   const isMember = ({ name, role }: NodeView): boolean => {
     return role !== "gone" || (assignment.holders?.flat().includes(name) ?? true);
   };
-  return holdersOf(assignment, shard) ?? nodes.filter(isMember).map(({ name }) => name);
+  return nodesStoringShard(assignment, shard) ?? nodes.filter(isMember).map(({ name }) => name);
 }
 
 /**
@@ -51,7 +51,7 @@ export function expectedNodes(
  * be compared.
  */
 export async function verifyReplicas(
-  parts: VerifyParts,
+  parts: VerifyReplicasDependencies,
   after = "0:",
 ): Promise<ReplicaVerification> {
   const { clock, shardCount, nodesOf, compare } = parts;

@@ -10,7 +10,7 @@ import { FollowerShard } from "../shard/follower-shard.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Transaction } from "../shard/transaction.ts";
 import type { Documents } from "./documents/documents.ts";
-import type { ScopedEvents } from "./events/events-service.ts";
+import type { NamespaceEventsApi } from "./events/events-service.ts";
 import type { AsyncTransact } from "./library/async-transaction.ts";
 import type { EmbeddedDatabase } from "./library/checked-database.ts";
 import { RunningTransactions } from "./library/running-transactions.ts";
@@ -35,7 +35,7 @@ import type {
 import type { EventsScope } from "./events/events-scope-api.ts";
 import { MachineClock } from "./library/database-clock.ts";
 import type { AnyEventInput } from "./events/events-api.ts";
-import { checkEvent, eventsScope } from "./events/events-scope.ts";
+import { encodeAndCheckEvent, createEventsScope } from "./events/events-scope.ts";
 import type { EngineStats, StatsSource } from "./common/metrics.ts";
 import { localKeyWaits, namespaceKeys } from "./library/namespace-keys.ts";
 import type { KeysApi } from "./keys/keys-api.ts";
@@ -183,13 +183,13 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     this.#services.changeSettings(settings);
   }
 
-  get events(): ScopedEvents {
+  get events(): NamespaceEventsApi {
     this.#transactor.checkOutside();
     return this.shards?.topics.events ?? this.#services.events;
   }
 
   /** The events service, under the name that protocols use for its protobuf interface. */
-  get encoded(): ScopedEvents {
+  get encoded(): NamespaceEventsApi {
     return this.events;
   }
 
@@ -257,7 +257,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   }
 
   /** Returns the events service of a namespace. */
-  eventsOf(name: string): ScopedEvents {
+  eventsOf(name: string): NamespaceEventsApi {
     if (name === globalNamespace.name) return this.events;
     const { namespaces, keysShard } = this.#services;
     return this.events.inNamespace(() => namespaces.find(keysShard.tip, name).id);
@@ -278,12 +278,12 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   /** Returns the event operations bound to a running transaction. */
   eventsIn(tx: Transaction, namespaceId: number): EventsScope {
-    return eventsScope(this.#model, tx, namespaceId);
+    return createEventsScope(this.#model, tx, namespaceId);
   }
 
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   checkEvent(event: AnyEventInput): void {
-    checkEvent(this.#model, event, this.#parts.clock.now());
+    encodeAndCheckEvent(this.#model, event, this.#parts.clock.now());
   }
 
   /** Returns true if publishing this id now would be a duplicate. */

@@ -4,9 +4,9 @@ import { invalidArgument } from "../base/invalid-argument.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
 import { checkShape, listOf } from "../engine/common/shape.ts";
 import { checkBatchEventCount } from "../engine/events/batch-parts.ts";
-import { checkId } from "../engine/events/batch-queries.ts";
+import { checkIdFormat } from "../engine/events/batch-queries.ts";
 import type { AnyEventInput, PublishOptions } from "../engine/events/publish-api.ts";
-import { isReplacing } from "../engine/events/publish-options.ts";
+import { hasReplaceOption } from "../engine/events/publish-options.ts";
 import type { Handle, JobCall, JobsScope } from "../engine/library/jobs-api.ts";
 import { PAYLOAD_BYTES_MAX } from "../models/events/messages/event-error.ts";
 import { RETRY_TAG } from "../models/events/messages/retry-policy.ts";
@@ -15,7 +15,7 @@ import { addOptionsShape, batchOptionsShape, jobCallShape, jobShape } from "./jo
 import { JobHandle } from "./job-handle.ts";
 import type { Awaitable, JobStore, JobTransaction } from "./job-store.ts";
 import { resolveAll, andThen } from "./job-store.ts";
-import { checkJson, toJson } from "./json-values.ts";
+import { checkJsonAgainstSchema, toJson } from "./json-values.ts";
 
 /**
  * The tag that holds the batch id on a join, which is the job that runs after a batch's children.
@@ -39,7 +39,7 @@ export function addJob(
   checkShape(jobShape, job, "jobs.add() job");
   checkShape(addOptionsShape, options, "jobs.add() options");
   const { replace, maxWaitMs, keepTime } = options;
-  if (isReplacing(replace) && options.id === undefined) {
+  if (hasReplaceOption(replace) && options.id === undefined) {
     throw invalidArgument("jobs.add() options.id", undefined, "the id of the job to replace");
   }
   const how = { replace, maxWaitMs, keepTime } as PublishOptions;
@@ -53,7 +53,7 @@ export function addBatch(
   { events, isSync }: JobTransaction,
   ...[id, calls, options]: Parameters<JobsScope["batch"]>
 ): Awaitable<Handle<unknown>> {
-  checkId("jobs.batch() id", id);
+  checkIdFormat("jobs.batch() id", id);
   checkShape(listOf(jobCallShape), calls, "jobs.batch() children");
   checkShape(batchOptionsShape, options, "jobs.batch() options");
   checkBatchEventCount(calls.length);
@@ -77,7 +77,7 @@ function eventOf({ job, data, options }: JobCall, isSync: boolean): Awaitable<An
   const time = typeof at === "object" ? at.getTime() : at;
   // publish() treats undefined fields as absent, and rejects `at` together with `in`.
   const event = { topic, id, payload, at: time, in: options.in, priority, meta } as AnyEventInput;
-  return andThen(checkJson(payload, { field, schema }, isSync), () => event);
+  return andThen(checkJsonAgainstSchema(payload, { field, schema }, isSync), () => event);
 }
 
 function newId(): string {

@@ -8,7 +8,7 @@ import { JobError } from "./job-error.ts";
 import type { JobStore } from "./job-store.ts";
 import { fromJson } from "./json-values.ts";
 
-export interface Abortable {
+export interface AbortSignalOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -23,7 +23,7 @@ export class JobHandle<Out> implements Handle<Out> {
     this.#topic = topic;
   }
 
-  async result(options: Abortable = {}): Promise<Out> {
+  async result(options: AbortSignalOptions = {}): Promise<Out> {
     const ended = await this.wait(options);
     const name = `Job ${this.#topic}/${this.id}`;
     if (ended === undefined) {
@@ -34,7 +34,7 @@ export class JobHandle<Out> implements Handle<Out> {
     return (result === undefined ? undefined : fromJson(result)) as Out;
   }
 
-  async *progress(options: Abortable = {}): AsyncGenerator<Json> {
+  async *progress(options: AbortSignalOptions = {}): AsyncGenerator<Json> {
     for (let known = 0; ;) {
       const now = await this.wait(options, known);
       if (now?.progress !== undefined && now.updates !== known) yield fromJson(now.progress);
@@ -47,7 +47,10 @@ export class JobHandle<Out> implements Handle<Out> {
     return (await this.#store.data().events.cancel({ topic: this.#topic, ids: [this.id] })) > 0;
   }
 
-  protected wait(options: Abortable, knownUpdates?: number): Promise<EventResult | undefined> {
+  protected wait(
+    options: AbortSignalOptions,
+    knownUpdates?: number,
+  ): Promise<EventResult | undefined> {
     checkShape(waitOptionsShape, options, "handle options");
     const wait = { waitMs: Infinity, knownUpdates, signal: options.signal };
     return this.#store.data().events.result(this.#topic, this.id, wait);

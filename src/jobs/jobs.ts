@@ -1,8 +1,8 @@
 /** Implements `db.jobs`. A job is an event with a JSON payload, and its topic is its type. */
 import { checkShape, func, object } from "../engine/common/shape.ts";
-import { checkId, unknownBatchError } from "../engine/events/batch-queries.ts";
+import { checkIdFormat, unknownBatchError } from "../engine/events/batch-queries.ts";
 import { checkDelay } from "../engine/events/check-delay.ts";
-import { checkRange } from "../engine/events/subscribe-request.ts";
+import { checkPositiveIntegerUpTo } from "../engine/events/subscribe-request.ts";
 import type { Handle, Job, JobsApi, JobWorkOptions, Run } from "../engine/library/jobs-api.ts";
 import { isThenable } from "../engine/library/transact.ts";
 import { addBatch, addJob } from "./add-job.ts";
@@ -13,13 +13,13 @@ import { JobRun } from "./job-run.ts";
 import type { JobStore } from "./job-store.ts";
 import { andThen } from "./job-store.ts";
 import { parseHandlerInput, payloadText, resultToJson } from "./json-values.ts";
-import type { WorkerPlan } from "./prepared-worker.ts";
+import type { WorkerWithSetupOptions } from "./prepared-worker.ts";
 import { startWorkerWithSetup } from "./prepared-worker.ts";
 
 /** The maximum concurrency that events.work() allows. */
 const JOBS_IN_PROGRESS_MAX = 10_000;
 
-export function jobsApi(store: JobStore): JobsApi {
+export function createJobsApi(store: JobStore): JobsApi {
   return {
     add: async (...args) => {
       const publisher = { events: store.data().events, isSync: false };
@@ -36,7 +36,7 @@ export function jobsApi(store: JobStore): JobsApi {
     },
     handle: (job, id) => {
       checkShape(jobShape, job, "jobs.handle() job");
-      checkId("jobs.handle() id", id);
+      checkIdFormat("jobs.handle() id", id);
       return new JobHandle(store, job.topic, id);
     },
     work: (job, options, handler) => {
@@ -46,8 +46,12 @@ export function jobsApi(store: JobStore): JobsApi {
     workMany: (job, given, handler) => {
       checkWork("jobs.workMany()", [job, given, handler]);
       const { size, waitMs = 0, concurrency = 1, ...rest } = given;
-      checkRange("jobs.workMany() concurrency", concurrency, JOBS_IN_PROGRESS_MAX);
-      checkRange("jobs.workMany() size", size, Math.floor(JOBS_IN_PROGRESS_MAX / concurrency));
+      checkPositiveIntegerUpTo("jobs.workMany() concurrency", concurrency, JOBS_IN_PROGRESS_MAX);
+      checkPositiveIntegerUpTo(
+        "jobs.workMany() size",
+        size,
+        Math.floor(JOBS_IN_PROGRESS_MAX / concurrency),
+      );
       checkDelay("jobs.workMany() waitMs", waitMs);
       const { clock } = store;
       const collector = new JobCollector({ clock, size, waitMs, concurrency, handler });
@@ -70,7 +74,7 @@ function planOf<In>(
   store: JobStore,
   job: Job<In, unknown>,
   work: { readonly options: JobWorkOptions; readonly handler: (data: In, run: Run) => unknown },
-): WorkerPlan {
+): WorkerWithSetupOptions {
   const { topic, schema, retry, deadLetterTopic } = job;
   const check = { field: `Data of job ${topic}`, schema };
   const resultField = `Result of job ${topic}`;

@@ -65,7 +65,7 @@ export interface SchemaCheck<T> {
  * Checks a value before it is stored, in the form in which its handler will get it. Throws
  * INVALID_ARGUMENT.
  */
-export function checkJson(json: string, check: SchemaCheck<unknown>, isSync: boolean) {
+export function checkJsonAgainstSchema(json: string, check: SchemaCheck<unknown>, isSync: boolean) {
   if (check.schema === undefined) return undefined;
   const fail = (message: string): Error => new CronosError("INVALID_ARGUMENT", message);
   const checked = validated(JSON.parse(json), check, fail);

@@ -5,7 +5,7 @@ import type { EventDelivery, EventWorker, WorkOptions } from "../engine/events/e
 import type { JobStore } from "./job-store.ts";
 import { retryUntilAvailable } from "./until-available.ts";
 
-export interface WorkerPlan {
+export interface WorkerWithSetupOptions {
   readonly options: WorkOptions;
   /** Runs the setup step, which must be idempotent. A permanent error ends the worker. */
   prepare(): Promise<unknown>;
@@ -14,7 +14,7 @@ export interface WorkerPlan {
   onClosing?(): void;
 }
 
-export function startWorkerWithSetup(store: JobStore, plan: WorkerPlan): EventWorker {
+export function startWorkerWithSetup(store: JobStore, plan: WorkerWithSetupOptions): EventWorker {
   const closing = new AbortController();
   let isPrepared = false;
   const prepared = retryUntilAvailable(plan.prepare, closing.signal).then(

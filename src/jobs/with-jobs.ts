@@ -20,8 +20,8 @@ import { checkNamespace } from "../engine/library/transact-arguments.ts";
 import { isInAsyncTransaction } from "../engine/library/transaction-slots.ts";
 import { addBatch, addJob } from "./add-job.ts";
 import type { JobStore, JobTransaction } from "./job-store.ts";
-import { jobsApi } from "./jobs.ts";
-import { workflowsApi, workflowWrites } from "./workflows/workflows.ts";
+import { createJobsApi } from "./jobs.ts";
+import { createWorkflowsApi, workflowWriteOperations } from "./workflows/workflows.ts";
 
 /**
  * The attempt limit of internal transactions. It is high because many signals or children of one
@@ -30,7 +30,7 @@ import { workflowsApi, workflowWrites } from "./workflows/workflows.ts";
 const INTERNAL_TRANSACTION_TRIES = 1000;
 
 /** Builds the database object that open() returns. */
-export function libraryDatabase(engine: EmbeddedDatabase): Database {
+export function createLibraryDatabase(engine: EmbeddedDatabase): Database {
   return forwardMissingMembers(engine, withJobs(checkedMembers(engine), checkedTransact(engine)));
 }
 
@@ -62,7 +62,10 @@ export function withJobs(
     },
   });
   const forms = transactWithJobs(core, storeOf);
-  const apisOf = (store: JobStore) => ({ jobs: jobsApi(store), workflows: workflowsApi(store) });
+  const apisOf = (store: JobStore) => ({
+    jobs: createJobsApi(store),
+    workflows: createWorkflowsApi(store),
+  });
   const close = (options?: CloseOptions): Promise<void> => {
     for (const listener of onClosing) listener();
     return closeCore(options);
@@ -117,9 +120,9 @@ function extend(tx: CoreScope | CoreTransaction, storeOf: StoreOf, calls?: Await
     batch: bind("jobs.batch", namespace, addBatch),
   });
   const workflowsIn = (namespace?: string) => ({
-    start: bind("workflows.start", namespace, workflowWrites.start),
-    signal: bind("workflows.signal", namespace, workflowWrites.signal),
-    cancel: bind("workflows.cancel", namespace, workflowWrites.cancel),
+    start: bind("workflows.start", namespace, workflowWriteOperations.start),
+    signal: bind("workflows.signal", namespace, workflowWriteOperations.signal),
+    cancel: bind("workflows.cancel", namespace, workflowWriteOperations.cancel),
   });
   const checked = (name: string, apiIn: (namespace: string) => object) => (namespace: string) => {
     checkNamespace(namespace, name);

@@ -6,9 +6,9 @@
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import type { ReplicaAssignment } from "../cluster/assignment.ts";
-import type { ClientAddresses, ClusterView, NodeView, Role } from "../cluster/cluster-view.ts";
+import type { ClientAddresses, ClusterView, NodeView, NodeRole } from "../cluster/cluster-view.ts";
 import { HANDOVER_GRACE_MS, leaderWaitMs } from "../cluster/deadlines.ts";
-import { missingShard, shardCountOf } from "../cluster/roster.ts";
+import { findShardMissingOnNode, shardCountOf } from "../cluster/roster.ts";
 import type { Engine } from "../engine/engine.ts";
 import { openNode } from "../engine/open/open-node.ts";
 import type { OpenNode, OpenNodeOptions } from "../engine/open/open-node.ts";
@@ -161,7 +161,7 @@ export class ClusterServer {
     // Show a follower that lacks a shard as "joining": operators check the role before stopping a
     // node.
     const nodes = view.nodes.map((each): NodeView => {
-      const lacks = missingShard(replicas, each.name, this.#assignment) !== undefined;
+      const lacks = findShardMissingOnNode(replicas, each.name, this.#assignment) !== undefined;
       return lacks && each.role === "following" ? { ...each, role: "joining" } : each;
     });
     return { ...view, nodes };
@@ -304,7 +304,11 @@ export class ClusterServer {
   #unfollowedShard(): string | undefined {
     const replicas = this.#opened?.process?.roster.replicas ?? [];
     if (this.#hasFollowedAll && this.#assignment?.replicas !== undefined) return undefined;
-    const shard = missingShard(replicas, this.#options.config.engine.nodeId, this.#assignment);
+    const shard = findShardMissingOnNode(
+      replicas,
+      this.#options.config.engine.nodeId,
+      this.#assignment,
+    );
     this.#hasFollowedAll = shard === undefined && this.#assignment !== undefined;
     return shard === undefined ? undefined : `This node does not follow shard ${shard} yet`;
   }
@@ -352,7 +356,7 @@ export class ClusterServer {
     this.#options.parts.log.warn({}, hasContact ? "Node is no longer cut off" : lost);
   }
 
-  #onRoleChange(role: Role): void {
+  #onRoleChange(role: NodeRole): void {
     const {
       config,
       parts: { clock, log },

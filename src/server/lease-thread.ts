@@ -6,11 +6,11 @@ import { workerData } from "node:worker_threads";
 import type { MessagePort } from "node:worker_threads";
 import { must } from "../base/assert.ts";
 import { StallWatchdog } from "../cluster/stall-watchdog.ts";
-import type { LeaseBeatMessage } from "../cluster/lease-renewer-thread.ts";
+import type { LeaseHeartbeatMessage } from "../cluster/lease-renewer-thread.ts";
 import { RealClock } from "../ports/real-clock.ts";
 
 const port = workerData as MessagePort;
-let last: LeaseBeatMessage = null;
+let last: LeaseHeartbeatMessage = null;
 
 const watch = new StallWatchdog({
   clock: new RealClock(),
@@ -26,7 +26,7 @@ const watch = new StallWatchdog({
   onRenewed: (renewal) => port.postMessage(renewal),
 });
 
-port.on("message", (message: LeaseBeatMessage) => {
+port.on("message", (message: LeaseHeartbeatMessage) => {
   last = message;
   watch.beat(message?.held);
 });

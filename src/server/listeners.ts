@@ -193,11 +193,12 @@ async function listen(
   address: ListenAddress,
   context: ListenContext,
 ): Promise<Listener> {
-  const [{ listenHttp }, { HttpDocuments }, { libraryDatabase }] = await Promise.all([
-    import("../protocols/http/http-server.ts"),
-    import("../protocols/http/documents/http-documents.ts"),
-    import("../jobs/with-jobs.ts"),
-  ]);
+  const [{ listenHttp }, { HttpDocuments }, { createLibraryDatabase: libraryDatabase }] =
+    await Promise.all([
+      import("../protocols/http/http-server.ts"),
+      import("../protocols/http/documents/http-documents.ts"),
+      import("../jobs/with-jobs.ts"),
+    ]);
   const { engine, clock } = context;
   const documents = new HttpDocuments({ engine, clock, random: new RealRandom() });
   const library = engine.data && libraryDatabase(engine.data);

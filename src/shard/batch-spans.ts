@@ -19,18 +19,18 @@ export const APPEND_SPANS_MAX = 100;
  * The part of an OpenTelemetry span that is used here. It is declared locally because the package's
  * type declarations include this file, and users may not have OpenTelemetry's types installed.
  */
-export interface WaitingSpan {
+export interface WaitingTraceSpan {
   spanContext(): { readonly traceId: string; readonly spanId: string; readonly traceFlags: number };
 }
 
-const appendsShown = new WeakMap<WaitingSpan, number>();
+const appendsShown = new WeakMap<WaitingTraceSpan, number>();
 
-export class BatchSpans {
+export class BatchTraceSpans {
   /** The time at which each request's trace span started waiting for the log record. */
-  readonly #waiting = new Map<WaitingSpan, number>();
+  readonly #waiting = new Map<WaitingTraceSpan, number>();
   #sync: { readonly start: number; readonly end: number } | undefined;
 
-  add(span: WaitingSpan): void {
+  add(span: WaitingTraceSpan): void {
     const shown = appendsShown.get(span) ?? 0;
     if (shown >= APPEND_SPANS_MAX || this.#waiting.has(span)) return;
     appendsShown.set(span, shown + 1);
@@ -62,6 +62,6 @@ export class BatchSpans {
   }
 }
 
-function childContextOf(parent: WaitingSpan) {
+function childContextOf(parent: WaitingTraceSpan) {
   return contextWithParent(parent.spanContext());
 }

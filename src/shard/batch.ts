@@ -9,10 +9,10 @@ import type { CronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { MutationArena } from "../log/mutation-arena.ts";
 import type { TipMark } from "../store/store.ts";
-import type { BatchSpans } from "./batch-spans.ts";
+import type { BatchTraceSpans } from "./batch-spans.ts";
 
 /** The log position and the time that a batch is assigned when it is sealed. */
-export interface BatchSeal {
+export interface SealedBatchPosition {
   readonly index: LogIndex;
   readonly time: number;
   /** The state of the store directly after this batch. */
@@ -38,11 +38,11 @@ export class Batch implements PendingWrites {
   readonly settled: Promise<void>;
   /** The number of operations that wrote to this batch. */
   operations = 0;
-  seal: BatchSeal | undefined;
+  seal: SealedBatchPosition | undefined;
   /** The result of this batch's append, which may arrive before the results of earlier batches. */
   appended: "durable" | CronosError | undefined;
   /** The sampled trace spans that wait for this batch, if there are any. */
-  spans: BatchSpans | undefined;
+  spans: BatchTraceSpans | undefined;
   /**
    * Functions that copy the batch's changes to other shards (see CrossShardHooks.copying()). They
    * never reject.

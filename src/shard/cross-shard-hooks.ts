@@ -10,7 +10,7 @@ import type { Transaction } from "./transaction.ts";
  * The handlers for calls of Transaction.atFinish(), by kind. They may run after a restart, and must
  * not fail, because the transaction is already committed.
  */
-export type FinishHandlers = Record<string, (tx: Transaction, argument: Buffer) => void>;
+export type PreparedCommitHandlers = Record<string, (tx: Transaction, argument: Buffer) => void>;
 
 export interface CrossShardHooks {
   /** Checks each operation before its writes are applied. Throws RowsLockedError to undo it. */

@@ -23,7 +23,7 @@
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { BaseTree } from "../store/base-tree.ts";
-import type { HeldSnapshots } from "./held-snapshots.ts";
+import type { SnapshotTracker } from "./held-snapshots.ts";
 
 /** The reserve and the free space of the disk that holds the log and the base tree. */
 export interface DiskSpace {
@@ -39,7 +39,7 @@ export interface DiskReserveOptions {
   readonly disk: DiskSpace;
   readonly base: BaseTree;
   readonly clock: Clock;
-  readonly snapshots: HeldSnapshots;
+  readonly snapshots: SnapshotTracker;
   /** Returns the size of the rows that are not in the base tree yet. */
   readonly memoryBytes: () => number;
   /** Writes the rows in memory to the base tree and trims the log. */
@@ -72,7 +72,7 @@ const FLUSH_FRACTION_MIN = 1 / 64;
 const PINNED_BYTES_REPORTED_MIN = 1024 * 1024;
 const almostFull = ", which is almost full";
 
-interface SpaceParts {
+interface SpaceDependencies {
   readonly disk?: DiskSpace | undefined;
   readonly base: BaseTree;
 }
@@ -81,11 +81,17 @@ interface SpaceParts {
  * Returns whether the base tree has space for `rowBytes` of rows. A flush that cannot succeed would
  * use up the remaining space, and LMDB does not survive repeated failed flushes.
  */
-export async function hasSpaceForRows(parts: SpaceParts, rowBytes: number): Promise<boolean> {
+export async function hasSpaceForRows(
+  parts: SpaceDependencies,
+  rowBytes: number,
+): Promise<boolean> {
   return (await missingForRows(parts, rowBytes)) <= 0;
 }
 
-async function missingForRows({ disk, base }: SpaceParts, rowBytes: number): Promise<number> {
+async function missingForRows(
+  { disk, base }: SpaceDependencies,
+  rowBytes: number,
+): Promise<number> {
   if (disk === undefined) return 0;
   const { freeBytes, totalBytes } = await disk.measure();
   const least = Math.min(FLUSH_BYTES_MIN, totalBytes * FLUSH_FRACTION_MIN);

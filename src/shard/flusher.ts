@@ -5,7 +5,7 @@
  *                          └── failed ──> waiting ── RETRY_MS, or start() ──> flushing
  *
  * A reader of the log calls hold() to keep its records from being trimmed. Holds are honoured up to
- * LOG_HELD_BYTES_MAX, or less when disk space is low.
+ * LOG_RETAINED_BYTES_MAX, or less when disk space is low.
  *
  * A failed flush loses nothing, because the rows stay in memory and in the log. It is retried on a
  * timer, since a shard whose memory is full has no commits that would trigger a flush. When flushes
@@ -29,7 +29,7 @@ const PROGRESS_ROWS = 1000;
  * The maximum size up to which the log is retained for its readers (see hold()). A larger log is
  * trimmed to half of this size.
  */
-export const LOG_HELD_BYTES_MAX = 1024 * 1024 * 1024;
+export const LOG_RETAINED_BYTES_MAX = 1024 * 1024 * 1024;
 
 export interface FlusherOptions {
   readonly store: Store;
@@ -38,7 +38,7 @@ export interface FlusherOptions {
   readonly durableIndex: () => LogIndex;
   /** Returns whether the base tree has space for this many bytes of rows. */
   readonly hasRoom: (rowBytes: number) => Promise<boolean>;
-  /** Returns the limit that replaces LOG_HELD_BYTES_MAX while disk space is low. */
+  /** Returns the limit that replaces LOG_RETAINED_BYTES_MAX while disk space is low. */
   readonly heldBytesMax: () => number | undefined;
   /**
    * The amount of log that is retained even if no reader needs it, if space allows. The default is
@@ -196,7 +196,7 @@ export class Flusher {
     const firstOf = (keptBytes: number): number => {
       return Math.ceil(headIndex - ((headIndex - firstIndex) * keptBytes) / bytes);
     };
-    const bytesMax = heldBytesMax() ?? LOG_HELD_BYTES_MAX;
+    const bytesMax = heldBytesMax() ?? LOG_RETAINED_BYTES_MAX;
     const held = bytes <= bytesMax ? first : Math.max(first, firstOf(bytesMax / 2));
     const keptBytes = Math.min(logKeptBytes, heldBytesMax() ?? logKeptBytes);
     if (keptBytes === 0) return logIndex(Math.max(1, Math.min(applied + 1, held)));

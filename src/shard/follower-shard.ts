@@ -144,7 +144,7 @@ export class FollowerShard extends Shard {
   }
 
   override begin(): never {
-    throw followerError();
+    throw leaderOnlyError();
   }
 
   override snapshot(): Snapshot {
@@ -215,13 +215,13 @@ const rejectingSink: WriteSink = {
 };
 
 function neverWritten(): never {
-  throw followerError();
+  throw leaderOnlyError();
 }
 
 function neverStamped(): never {
-  throw followerError();
+  throw leaderOnlyError();
 }
 
-export function followerError(): CronosError {
+export function leaderOnlyError(): CronosError {
   return new CronosError("UNAVAILABLE", "This node is a follower: only the leader can do this");
 }

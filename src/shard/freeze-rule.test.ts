@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { keyU32 } from "../base/key.ts";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
 import { Store } from "../store/store.ts";
-import { FreezeRule } from "./freeze-rule.ts";
+import { MemtableFreezePolicy } from "./freeze-rule.ts";
 
 const MB = 1024 * 1024;
 
-test("FreezeRule lets only a memtable of small rows reach the full size", () => {
+test("MemtableFreezePolicy lets only a memtable of small rows reach the full size", () => {
   const frozenAt = (sizeMb: number, rowBytes: number): number => {
-    const rule = new FreezeRule(sizeMb * MB);
+    const rule = new MemtableFreezePolicy(sizeMb * MB);
     for (let mb = 1; ; mb++) {
       const activeKeys = (mb * MB) / rowBytes;
       const sizes = { activeBytes: mb * MB, activeRowBytes: mb * MB };
@@ -26,9 +26,9 @@ test("FreezeRule lets only a memtable of small rows reach the full size", () => 
   );
 });
 
-test("FreezeRule freezes small rows early if they arrive sorted", () => {
+test("MemtableFreezePolicy freezes small rows early if they arrive sorted", () => {
   const frozenAt = (step: number): number => {
-    const rule = new FreezeRule(20 * MB);
+    const rule = new MemtableFreezePolicy(20 * MB);
     const store = new Store(openMemoryTree());
     const value = Buffer.alloc(200);
     for (let n = 0; !rule.isDue(store, 0); n++) store.put(keyU32(Math.imul(n, step) >>> 0), value);
@@ -37,8 +37,8 @@ test("FreezeRule freezes small rows early if they arrive sorted", () => {
   assert.deepEqual([1, -1, 0x9e3779b1].map(frozenAt), [16, 16, 20]);
 });
 
-test("FreezeRule treats rows as small even if one row is overwritten constantly", () => {
-  const rule = new FreezeRule(20 * MB);
+test("MemtableFreezePolicy treats rows as small even if one row is overwritten constantly", () => {
+  const rule = new MemtableFreezePolicy(20 * MB);
   const store = new Store(openMemoryTree());
   const small = Buffer.alloc(8);
   const counts = Buffer.alloc(500);

@@ -19,7 +19,7 @@ const EARLY_BYTES_MIN = 16 * 1024 * 1024;
 
 type ActiveMemtable = Pick<Store, "activeBytes" | "activeRowBytes" | "activeKeys" | "activeJumps">;
 
-export class FreezeRule {
+export class MemtableFreezePolicy {
   readonly #bytesMax: number;
   readonly #earlyBytes: number;
   #logBytes = 0;

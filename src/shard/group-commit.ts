@@ -21,10 +21,10 @@ import type { Log } from "../log/log.ts";
 import { MutationArena } from "../log/mutation-arena.ts";
 import type { Clock } from "../ports/clock.ts";
 import { untraced } from "../ports/tracing.ts";
-import { BatchSpans } from "./batch-spans.ts";
-import type { WaitingSpan } from "./batch-spans.ts";
+import { BatchTraceSpans } from "./batch-spans.ts";
+import type { WaitingTraceSpan } from "./batch-spans.ts";
 import { Batch } from "./batch.ts";
-import type { BatchSeal } from "./batch.ts";
+import type { SealedBatchPosition } from "./batch.ts";
 
 /** A batch of this size is worth its own write, so it is sealed even while others are in flight. */
 const SEAL_BYTES = 256 * 1024;
@@ -38,9 +38,9 @@ export interface BatchEvents {
    * Called when a batch is sealed. Marks the store's newest state as the state after record
    * `index`.
    */
-  seal(index: LogIndex, batch: Batch): BatchSeal;
+  seal(index: LogIndex, batch: Batch): SealedBatchPosition;
   /** Called when the record is durable, before its hooks run and its callers resume. */
-  durable(seal: BatchSeal): void;
+  durable(seal: SealedBatchPosition): void;
   /**
    * Called when an append has failed and all pending batches are lost, before their callers resume.
    */
@@ -152,9 +152,9 @@ export class GroupCommit {
   }
 
   /** Adds the wait for the newest pending batch to the trace of `span`. */
-  traceWait(span: WaitingSpan): void {
+  traceWait(span: WaitingTraceSpan): void {
     const { newest } = this;
-    if (newest !== undefined) (newest.spans ??= new BatchSpans()).add(span);
+    if (newest !== undefined) (newest.spans ??= new BatchTraceSpans()).add(span);
   }
 
   /** Seals the open batch now; does nothing when it is empty. */
@@ -258,7 +258,7 @@ export class GroupCommit {
   }
 }
 
-function sealOf(batch: Batch): BatchSeal {
+function sealOf(batch: Batch): SealedBatchPosition {
   assert(batch.seal !== undefined, "A batch on its way to the log must be sealed");
   return batch.seal;
 }

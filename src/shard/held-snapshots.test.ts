@@ -5,7 +5,7 @@ import type { CronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { Row, TreeSnapshot } from "../store/base-tree.ts";
-import { HeldSnapshots } from "./held-snapshots.ts";
+import { SnapshotTracker } from "./held-snapshots.ts";
 
 /**
  * Creates snapshots of four rows with an adjustable pinned size, and counts unreleased resources.
@@ -42,14 +42,14 @@ async function open(...pinned: number[]) {
   const clock = new SimulatedClock();
   const ended: CronosError[] = [];
   const onEnded = (why: CronosError) => ended.push(why);
-  const held = new HeldSnapshots({ clock, onEnded, pinnedBytesMax: 100 * 2 ** 20 });
+  const held = new SnapshotTracker({ clock, onEnded, pinnedBytesMax: 100 * 2 ** 20 });
   const views = pinned.map((size) => new FakeSnapshot(size * 2 ** 20));
   const snapshots = views.map((view) => held.hold(view));
   await clock.advance(4500);
   return { clock, held, views, snapshots, ended };
 }
 
-test("HeldSnapshots aborts snapshots that pin too much, largest first", async () => {
+test("SnapshotTracker aborts snapshots that pin too much, largest first", async () => {
   const { held, views, snapshots, ended } = await open(90, 130, 0, 101);
   assert.deepEqual(held.stats, { ageMs: 4500, pinnedBytes: 130 * 2 ** 20 });
   held.abortTooLarge();
@@ -75,7 +75,7 @@ test("HeldSnapshots aborts snapshots that pin too much, largest first", async ()
   assert.deepEqual(held.stats, { ageMs: 0, pinnedBytes: 0 });
 });
 
-test("HeldSnapshots notifies a transaction, and never aborts a snapshot that pins nothing", async () => {
+test("SnapshotTracker notifies a transaction, and never aborts a snapshot that pins nothing", async () => {
   const { held } = await open(0);
   const told: CronosError[] = [];
   const view = new FakeSnapshot(1);
@@ -95,7 +95,7 @@ test("HeldSnapshots notifies a transaction, and never aborts a snapshot that pin
   assert.equal(view.isReleased, true);
 });
 
-test("HeldSnapshots: an unfinished scan is closed with its snapshot, and then throws", async () => {
+test("SnapshotTracker: an unfinished scan is closed with its snapshot, and then throws", async () => {
   const { held, snapshots, views } = await open(1, 0);
   const [scan, other] = snapshots.map((each) => each.range("", undefined)[Symbol.iterator]());
   assert.ok(scan !== undefined && other !== undefined);

@@ -21,14 +21,14 @@ import type { RangeOptions, ReadView, Row, Snapshot, TreeSnapshot } from "../sto
  */
 export const PINNED_BYTES_MAX = 1024 * 1024 * 1024;
 
-export interface HeldSnapshotStats {
+export interface OpenSnapshotStats {
   /** The age of the oldest snapshot. */
   readonly ageMs: number;
   /** The largest number of bytes that any one snapshot pins. */
   readonly pinnedBytes: number;
 }
 
-export interface HeldSnapshotsOptions {
+export interface SnapshotTrackerOptions {
   readonly clock: Clock;
   readonly pinnedBytesMax?: number | undefined;
   /** Called when a snapshot is aborted. */
@@ -41,12 +41,12 @@ export interface HeldSnapshotsOptions {
  */
 type OnEnd = (why: CronosError) => void;
 
-export class HeldSnapshots {
-  readonly #options: HeldSnapshotsOptions;
+export class SnapshotTracker {
+  readonly #options: SnapshotTrackerOptions;
   /** The open snapshots, oldest first. */
   readonly #held = new Set<HeldSnapshot>();
 
-  constructor(options: HeldSnapshotsOptions) {
+  constructor(options: SnapshotTrackerOptions) {
     this.#options = options;
   }
 
@@ -62,7 +62,7 @@ export class HeldSnapshots {
     return snapshot;
   }
 
-  get stats(): HeldSnapshotStats {
+  get stats(): OpenSnapshotStats {
     const [oldest] = this.#held;
     return {
       ageMs: oldest === undefined ? 0 : this.#ageOf(oldest),

@@ -20,11 +20,11 @@ export function idleTimeoutError(timeoutMs: number): CronosError {
 }
 
 /** Returns a placeholder with the length of a commit stamp. */
-export function placeholderStamp(): Uint8Array {
+export function placeholderCommitStamp(): Uint8Array {
   return new Uint8Array(10);
 }
 
-export function throwUnknownStamp(): never {
+export function throwCommitStampUnknown(): never {
   throw new CronosError(
     "INVALID_ARGUMENT",
     "Stamped value cannot be read by its own transaction: it is known at commit",

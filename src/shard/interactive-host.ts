@@ -4,7 +4,7 @@ import type { TransactionReadsHost } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
 import type { RetryPriority, RetryPriorities } from "./retry-priorities.ts";
 
-export interface InteractiveOptions {
+export interface InteractiveTransactionOptions {
   readonly bytesMax?: number;
   readonly idleTimeoutMs?: number;
   /** Called when the transaction is rolled back because of the idle timeout. */
@@ -28,7 +28,7 @@ export interface CommitPosition {
 export type CommitRunner = <T>(operation: (tx: Transaction) => T) => Promise<T>;
 
 /** The services that a shard provides to an interactive transaction. */
-export interface InteractiveHost extends TransactionReadsHost {
+export interface InteractiveTransactionHost extends TransactionReadsHost {
   readonly turns: RetryPriorities;
   /** The shard time at which the transaction began. */
   readonly now: ShardTimeMs;

@@ -29,16 +29,16 @@ import { transactionEndedErrors, idleTimeoutError } from "./interactive-errors.t
 import type {
   CommitPosition,
   CommitRunner,
-  InteractiveHost,
-  InteractiveOptions,
+  InteractiveTransactionHost,
+  InteractiveTransactionOptions,
 } from "./interactive-host.ts";
 import { isInternalError } from "./operation.ts";
 import { TransactionHooks } from "./transaction-hooks.ts";
-import type { Hook } from "./transaction-hooks.ts";
+import type { TransactionHook } from "./transaction-hooks.ts";
 import { lostReadsError, TransactionReads } from "./transaction-reads.ts";
 import { TransactionRows } from "./transaction-rows.ts";
 import { TransactionSize, WRITE_OVERHEAD_BYTES } from "./transaction-size.ts";
-import type { RowAssumption, MergeFunction, TrackedQuery, Transaction } from "./transaction.ts";
+import type { RowPrecondition, MergeFunction, TrackedQuery, Transaction } from "./transaction.ts";
 import { KeyRangeSet, PRIORITIES_AWAITED_MAX } from "./retry-priorities.ts";
 import type { TransactionFootprint, RetryPriority } from "./retry-priorities.ts";
 import type { WriteSink } from "./write-overlay.ts";
@@ -50,7 +50,7 @@ const IDLE_TIMEOUT_MS = 60_000;
 /** The assumed size of an atCommit() write if the caller gives none. */
 const SMALL_ROW_BYTES = 64;
 
-export interface LongSavepoint {
+export interface MultiStepSavepoint {
   /** Runs one step of the statement. */
   write<T>(run: () => T): T;
   /** Undoes all steps. If that is impossible, it rolls the transaction back with this error. */
@@ -69,7 +69,7 @@ export class InteractiveTransaction implements Transaction {
   earlyStamp: (() => Uint8Array) | undefined;
   /** Whether the commit failed because of a row that the transaction read but did not write. */
   hasReadConflict = false;
-  readonly #host: InteractiveHost;
+  readonly #host: InteractiveTransactionHost;
   readonly #reads: TransactionReads;
   readonly #size: TransactionSize;
   readonly #priority: RetryPriority | undefined;
@@ -80,7 +80,7 @@ export class InteractiveTransaction implements Transaction {
   #ended: CronosError | undefined;
   #failed: TransactionFootprint | undefined;
 
-  constructor(host: InteractiveHost, options: InteractiveOptions = {}) {
+  constructor(host: InteractiveTransactionHost, options: InteractiveTransactionOptions = {}) {
     this.#host = host;
     this.now = host.now;
     this.#reads = new TransactionReads(host, {
@@ -194,7 +194,7 @@ export class InteractiveTransaction implements Transaction {
     return this.#rows.get(key);
   }
 
-  assume(key: Key, assumption: RowAssumption): void {
+  assume(key: Key, assumption: RowPrecondition): void {
     this.#rows.assume(key, assumption);
   }
 
@@ -280,9 +280,9 @@ export class InteractiveTransaction implements Transaction {
   }
 
   /** Starts a savepoint for a statement that yields to the event loop between its writes. */
-  longSavepoint(): LongSavepoint {
+  longSavepoint(): MultiStepSavepoint {
     this.#use();
-    const undoLog: Hook[] = [];
+    const undoLog: TransactionHook[] = [];
     const rollBack = this.#mark(undoLog);
     let writtenBytes = this.#size.writtenBytes;
     let isAlone = true;
@@ -307,7 +307,7 @@ export class InteractiveTransaction implements Transaction {
   }
 
   /** Returns a function that undoes everything that is written from now on. */
-  #mark(undoLog: Hook[]): () => void {
+  #mark(undoLog: TransactionHook[]): () => void {
     const undoRows = this.#rows.mark(undoLog);
     const undoSize = this.#size.mark();
     const undoHooks = this.#hooks.mark();
@@ -328,17 +328,17 @@ export class InteractiveTransaction implements Transaction {
     this.#hooks.checks.push(check);
   }
 
-  onApplied(run: Hook): void {
+  onApplied(run: TransactionHook): void {
     this.#use();
     this.#hooks.applied.push(run);
   }
 
-  onUndone(run: Hook): void {
+  onUndone(run: TransactionHook): void {
     this.#use();
     this.#hooks.undone.push(run);
   }
 
-  onDurable(run: Hook): void {
+  onDurable(run: TransactionHook): void {
     this.#use();
     this.#hooks.durable.push(run);
   }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLOSE_GRACE_MS, LongWrites } from "./long-writes.ts";
+import { CLOSE_GRACE_MS, LongWriteTracker } from "./long-writes.ts";
 
 test("a long write gets a grace period when the database is closed", async () => {
   let now = 0;
-  const writes = new LongWrites({ monotonic: () => now });
+  const writes = new LongWriteTracker({ monotonic: () => now });
   let end = (): void => {};
   const writing = writes.run(() => new Promise<void>((resolve) => (end = resolve)));
   now = 10 * CLOSE_GRACE_MS;

@@ -12,7 +12,7 @@ import type { Clock } from "../ports/clock.ts";
  */
 export const CLOSE_GRACE_MS = 3_000;
 
-export class LongWrites {
+export class LongWriteTracker {
   readonly #clock: Pick<Clock, "monotonic">;
   #running = 0;
   #closedAt: number | undefined;

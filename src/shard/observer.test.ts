@@ -5,7 +5,7 @@ import type { TestShard } from "../../test/support/test-shard.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { MemoryLog } from "../log/memory/memory-log.ts";
-import { ObserverFeed } from "./observer.ts";
+import { DurableRecordFeed } from "./observer.ts";
 
 function put({ shard }: TestShard, key: string): Promise<void> {
   shard.run((tx) => tx.put(key, bytes("1")));
@@ -86,7 +86,7 @@ test("observe() throws OUT_OF_RANGE for trimmed records", async () => {
 
 test("observe() cleans up after break, and after return() while it waits", async () => {
   const log = new MemoryLog();
-  const feed = new ObserverFeed(log, () => log.head);
+  const feed = new DurableRecordFeed(log, () => log.head);
   const append = async (index: number) => {
     await log.append({ index: logIndex(index), time: 1, epoch: log.headEpoch, chunks: [] });
     feed.wake();

@@ -16,7 +16,7 @@ interface Waiter {
   wake: (() => void) | undefined;
 }
 
-export class ObserverFeed {
+export class DurableRecordFeed {
   readonly #log: Log;
   readonly #durableIndex: () => LogIndex;
   readonly #waiting = new Set<Waiter>();

@@ -9,9 +9,9 @@ import type { Clock } from "../ports/clock.ts";
 import type { Store } from "../store/store.ts";
 import { CommitHistory } from "./commit-history.ts";
 import type { GroupCommit } from "./group-commit.ts";
-import type { HeldSnapshots } from "./held-snapshots.ts";
+import type { SnapshotTracker } from "./held-snapshots.ts";
 import { InteractiveTransaction } from "./interactive.ts";
-import type { InteractiveOptions } from "./interactive-host.ts";
+import type { InteractiveTransactionOptions } from "./interactive-host.ts";
 import { lostReadsError } from "./transaction-reads.ts";
 import type { TransactionSnapshot } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
@@ -26,7 +26,7 @@ export interface OpenTransactionsHost {
   readonly store: Store;
   readonly commits: GroupCommit;
   readonly stamp: () => Uint8Array;
-  readonly snapshots: HeldSnapshots;
+  readonly snapshots: SnapshotTracker;
   readonly clock: Clock;
   readonly turns: RetryPriorities;
   readonly now: () => ShardTimeMs;
@@ -62,7 +62,7 @@ export class OpenTransactions {
   }
 
   /** Starts a transaction on a snapshot of the tip (the newest state). */
-  begin(options: InteractiveOptions): InteractiveTransaction {
+  begin(options: InteractiveTransactionOptions): InteractiveTransaction {
     const { store, commits, clock, turns, now, checkOpen, execute } = this.#host;
     checkOpen();
     if (this.#open.size >= OPEN_MAX) {

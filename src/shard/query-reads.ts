@@ -6,7 +6,7 @@
 import type { Key } from "../base/key.ts";
 import { getOrCreate } from "../base/maps.ts";
 import type { Conflict, KeyRange, ReadSet, ConflictFilter } from "./commit-history.ts";
-import type { TrackedQuery, QueryStates } from "./transaction.ts";
+import type { TrackedQuery, ReadAndCommitViews } from "./transaction.ts";
 
 /**
  * The maximum number of writes that one commit tests, at a few microseconds each. Any further write
@@ -14,7 +14,7 @@ import type { TrackedQuery, QueryStates } from "./transaction.ts";
  */
 const TESTS_MAX = 5_000;
 
-export interface QueryRows extends ReadSet {
+export interface QueryReadSet extends ReadSet {
   readonly keys: Set<Key>;
   readonly ranges: KeyRange[];
 }
@@ -22,13 +22,13 @@ export interface QueryRows extends ReadSet {
 type FindConflict = (reads: ReadSet, isConflict: ConflictFilter) => Conflict | undefined;
 
 export class QueryReads {
-  readonly #byQuery = new Map<TrackedQuery, QueryRows>();
+  readonly #byQuery = new Map<TrackedQuery, QueryReadSet>();
 
   has(query: TrackedQuery): boolean {
     return this.#byQuery.has(query);
   }
 
-  of(query: TrackedQuery): QueryRows {
+  of(query: TrackedQuery): QueryReadSet {
     return getOrCreate(this.#byQuery, query, () => ({ keys: new Set(), ranges: [] }));
   }
 
@@ -36,7 +36,7 @@ export class QueryReads {
     for (const { keys } of this.#byQuery.values()) yield* keys;
   }
 
-  conflict(find: FindConflict, states: QueryStates): Conflict | undefined {
+  conflict(find: FindConflict, states: ReadAndCommitViews): Conflict | undefined {
     let testsLeft = TESTS_MAX;
     let arePlansOutdated = false;
     const conflictIn = (query: TrackedQuery, rows: ReadSet): Conflict | undefined => {

@@ -8,12 +8,12 @@
 import type { LogIndex } from "../base/ids.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 import { Store } from "../store/store.ts";
-import { FreezeRule } from "./freeze-rule.ts";
+import { MemtableFreezePolicy } from "./freeze-rule.ts";
 
 export interface Replica {
   readonly base: BaseTree;
   readonly store: Store;
-  readonly freezeRule: FreezeRule;
+  readonly freezeRule: MemtableFreezePolicy;
   /** The index of the newest record in the store. A Shard updates it only when it closes. */
   index: LogIndex;
 }
@@ -25,7 +25,7 @@ export function openReplica(base: BaseTree, memtableBytesMax: number): Replica {
   return {
     base,
     store: new Store(base),
-    freezeRule: new FreezeRule(memtableBytesMax),
+    freezeRule: new MemtableFreezePolicy(memtableBytesMax),
     index: base.appliedIndex,
   };
 }

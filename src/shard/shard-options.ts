@@ -59,7 +59,7 @@ export interface ShardOptions {
 }
 
 /** The additional shard options that a cluster node supplies when it becomes the leader. */
-export interface LeaderParts {
+export interface LeaderShardOptions {
   readonly replica: Replica;
   readonly leadership: Leadership;
   readonly othersNeedFrom: () => LogIndex;

@@ -12,7 +12,7 @@ import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import type { Store, TipMark } from "../store/store.ts";
 import { DiskReserve } from "./disk-reserve.ts";
 import { Flusher } from "./flusher.ts";
-import { HeldSnapshots } from "./held-snapshots.ts";
+import { SnapshotTracker } from "./held-snapshots.ts";
 import type { Replica } from "./replica.ts";
 import { memoryFullError } from "./shard-errors.ts";
 import type { ShardOptions } from "./shard-options.ts";
@@ -30,7 +30,7 @@ export interface ShardStorageHost {
 }
 
 export class ShardStorage {
-  readonly snapshots: HeldSnapshots;
+  readonly snapshots: SnapshotTracker;
   readonly flusher: Flusher;
   readonly disk: DiskReserve | undefined;
   readonly #replica: Replica;
@@ -48,7 +48,7 @@ export class ShardStorage {
     this.#durableIndex = options.log.head;
     this.#durableMark = store.mark();
     this.#durableView = store.view(this.#durableMark);
-    const snapshots = new HeldSnapshots({ ...options, onEnded: options.onSnapshotEnded });
+    const snapshots = new SnapshotTracker({ ...options, onEnded: options.onSnapshotEnded });
     this.snapshots = snapshots;
     const { disk, base, clock } = options;
     this.disk =

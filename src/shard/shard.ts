@@ -23,14 +23,14 @@ import type { Clock } from "../ports/clock.ts";
 import { recordingSpan } from "../ports/tracing.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import type { Store } from "../store/store.ts";
-import type { WaitingSpan } from "./batch-spans.ts";
-import type { PendingWrites, BatchSeal } from "./batch.ts";
+import type { WaitingTraceSpan } from "./batch-spans.ts";
+import type { PendingWrites, SealedBatchPosition } from "./batch.ts";
 import { hasSpaceForRows } from "./disk-reserve.ts";
 import { GroupCommit } from "./group-commit.ts";
-import type { InteractiveOptions } from "./interactive-host.ts";
+import type { InteractiveTransactionOptions } from "./interactive-host.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
-import { LongWrites } from "./long-writes.ts";
-import { ObserverFeed } from "./observer.ts";
+import { LongWriteTracker } from "./long-writes.ts";
+import { DurableRecordFeed } from "./observer.ts";
 import { OpenTransactions } from "./open-transactions.ts";
 import { Operation } from "./operation.ts";
 import { replay } from "./replay.ts";
@@ -57,7 +57,7 @@ const mustWrite = { mayRead: false };
 export class Shard {
   /** Decides which of several conflicting transactions goes first. */
   readonly retryPriorities: RetryPriorities;
-  readonly longWrites: LongWrites;
+  readonly longWrites: LongWriteTracker;
   readonly stamps: CommitStamps;
   readonly watched = new WatchedRows();
   /**
@@ -72,7 +72,7 @@ export class Shard {
   readonly #commits: GroupCommit;
   readonly #operation: Operation;
   readonly #transactions: OpenTransactions;
-  readonly #feed: ObserverFeed;
+  readonly #feed: DurableRecordFeed;
   readonly #storage: ShardStorage;
   readonly #status: ShardStatus;
   #lastTime: number;
@@ -84,7 +84,7 @@ export class Shard {
     this.#leadership = options.leadership;
     this.#clock = clock;
     this.retryPriorities = new RetryPriorities(clock);
-    this.longWrites = new LongWrites(clock);
+    this.longWrites = new LongWriteTracker(clock);
     this.#store = store;
     this.#lastTime = log.headTime;
     this.#storage = new ShardStorage(options, replica, {
@@ -103,7 +103,7 @@ export class Shard {
     });
     this.stamps = new CommitStamps(this, this.#commits);
     this.#operation = new Operation(store.tip, this.#commits.operationBytesMax, this.stamps.next);
-    this.#feed = new ObserverFeed(log, () => this.#storage.durableIndex);
+    this.#feed = new DurableRecordFeed(log, () => this.#storage.durableIndex);
     this.#transactions = this.#openTransactions();
   }
 
@@ -330,7 +330,7 @@ export class Shard {
   }
 
   /** Traces the wait for tipDurable() as a child of `span`. run() does this for the active span. */
-  traceWait(span: WaitingSpan | undefined): void {
+  traceWait(span: WaitingTraceSpan | undefined): void {
     if (span !== undefined) this.#commits.traceWait(span);
   }
 
@@ -354,7 +354,7 @@ export class Shard {
   }
 
   /** Starts an interactive transaction on a snapshot of the tip. */
-  begin(options: InteractiveOptions = {}): InteractiveTransaction {
+  begin(options: InteractiveTransactionOptions = {}): InteractiveTransaction {
     assert(!this.#operation.running, "A transaction must not begin inside an operation");
     if (!this.isCurrent) throw notLeaderError();
     return this.#transactions.begin(options);
@@ -371,7 +371,8 @@ export class Shard {
 
   /**
    * Retains the log from the index that `from` returns, which is called before each trim. Returns a
-   * function that releases the hold. A log larger than LOG_HELD_BYTES_MAX is trimmed regardless.
+   * function that releases the hold. A log larger than LOG_RETAINED_BYTES_MAX is trimmed
+   * regardless.
    */
   holdLog(from: () => LogIndex): () => void {
     return this.#storage.flusher.hold(from);
@@ -441,7 +442,7 @@ export class Shard {
     else for (const hook of hooks) hook();
   }
 
-  #becameDurable(seal: BatchSeal): void {
+  #becameDurable(seal: SealedBatchPosition): void {
     this.#storage.setDurable(seal.index, seal.mark);
     this.#feed.wake();
     this.#storage.flusher.start();

@@ -2,14 +2,14 @@
 import type { ReadView } from "../store/base-tree.ts";
 import type { Transaction } from "./transaction.ts";
 
-export type Hook = () => void;
+export type TransactionHook = () => void;
 
 export class TransactionHooks {
   readonly checks: ((view: ReadView) => void)[] = [];
   readonly atCommit: ((tx: Transaction) => void)[] = [];
-  readonly applied: Hook[] = [];
-  readonly durable: Hook[] = [];
-  readonly undone: Hook[] = [];
+  readonly applied: TransactionHook[] = [];
+  readonly durable: TransactionHook[] = [];
+  readonly undone: TransactionHook[] = [];
 
   /**
    * Returns a function that removes the callbacks added from now on, and runs the `undone` hooks

@@ -1,6 +1,7 @@
 /**
- * The snapshot and the read set of an interactive transaction, including conditions (RowAssumption)
- * on rows of which only a part matters. At commit, check() verifies that all reads are still valid.
+ * The snapshot and the read set of an interactive transaction, including conditions
+ * (RowPrecondition) on rows of which only a part matters. At commit, check() verifies that all
+ * reads are still valid.
  *
  * If the commit history no longer goes back to the snapshot, catchUp() compares the read rows with
  * the newest state and switches to that state. advanceSnapshot() does this in the background while
@@ -16,9 +17,9 @@ import type { ReadView } from "../store/base-tree.ts";
 import type { PendingWrites } from "./batch.ts";
 import type { Conflict, ReadSet, ConflictFilter } from "./commit-history.ts";
 import { QueryReads } from "./query-reads.ts";
-import type { QueryRows } from "./query-reads.ts";
+import type { QueryReadSet } from "./query-reads.ts";
 import { ReadComparison } from "./read-refresh.ts";
-import type { RowAssumption, Transaction } from "./transaction.ts";
+import type { RowPrecondition, Transaction } from "./transaction.ts";
 import { KeyRangeSet } from "./retry-priorities.ts";
 import type { WriteOverlay, WriteSink } from "./write-overlay.ts";
 
@@ -86,7 +87,7 @@ export class TransactionReads implements ReadSet {
    * The conditions that are checked at commit for rows on which the transaction depends only in
    * part.
    */
-  readonly #assumptions: (readonly [Key, RowAssumption])[] = [];
+  readonly #assumptions: (readonly [Key, RowPrecondition])[] = [];
   /** Whether the snapshot must be kept because the reads differ, or may differ, in newer states. */
   #isPinned = false;
   #isReleased = false;
@@ -104,12 +105,12 @@ export class TransactionReads implements ReadSet {
   }
 
   /** Adds a key that was read, by the transaction itself or by a query. */
-  add(key: Key, rows: QueryRows = this): void {
+  add(key: Key, rows: QueryReadSet = this): void {
     rows.keys.add(key);
     this.#comparison?.add(key);
   }
 
-  addRange(range: ReadRange, rows: QueryRows = this): void {
+  addRange(range: ReadRange, rows: QueryReadSet = this): void {
     rows.ranges.push(range);
     this.#allRanges.push(range);
   }
@@ -153,7 +154,7 @@ export class TransactionReads implements ReadSet {
    * Adds a condition that the row must meet at commit. Call the returned function if the write that
    * depends on it is undone: it drops the `mend` callback and keeps only the given `holds` check.
    */
-  assume(key: Key, assumption: RowAssumption): (holds?: RowAssumption["holds"]) => void {
+  assume(key: Key, assumption: RowPrecondition): (holds?: RowPrecondition["holds"]) => void {
     const at = this.#assumptions.push([key, assumption]) - 1;
     this.#comparison?.add(key);
     return (holds = () => true) => {
@@ -162,7 +163,7 @@ export class TransactionReads implements ReadSet {
   }
 
   /**
-   * Calls each RowAssumption's `mend` callback with the row's value at commit, to correct writes
+   * Calls each RowPrecondition's `mend` callback with the row's value at commit, to correct writes
    * that were computed from an older value.
    */
   applyCorrections(tx: Transaction): void {

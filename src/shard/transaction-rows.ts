@@ -10,13 +10,13 @@
 import type { Key } from "../base/key.ts";
 import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
-import { placeholderStamp, throwUnknownStamp } from "./interactive-errors.ts";
-import type { QueryRows } from "./query-reads.ts";
-import type { Hook } from "./transaction-hooks.ts";
+import { placeholderCommitStamp, throwCommitStampUnknown } from "./interactive-errors.ts";
+import type { QueryReadSet } from "./query-reads.ts";
+import type { TransactionHook } from "./transaction-hooks.ts";
 import type { TransactionReads, ReadRange } from "./transaction-reads.ts";
 import { QUERY_OVERHEAD_BYTES, READ_OVERHEAD_BYTES } from "./transaction-size.ts";
 import type { TransactionSize } from "./transaction-size.ts";
-import type { RowAssumption, MergeFunction, TrackedQuery, Transaction } from "./transaction.ts";
+import type { RowPrecondition, MergeFunction, TrackedQuery, Transaction } from "./transaction.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
@@ -28,7 +28,7 @@ interface DeferredMerges {
   seenIn: ReadView;
 }
 
-export interface TransactionRowsParts {
+export interface TransactionRowsDependencies {
   readonly reads: TransactionReads;
   readonly size: TransactionSize;
   /** The transaction's settings, which may change between calls. See InteractiveTransaction. */
@@ -46,7 +46,7 @@ export class TransactionRows {
   /**
    * The functions that undo the modify() and assume() calls of the current savepoint, oldest first.
    */
-  undoLog: Hook[] | undefined;
+  undoLog: TransactionHook[] | undefined;
   readonly #overlay = new WriteOverlay();
   /** The merges that are applied at commit, after the overlay's writes. */
   readonly #changes = new Map<Key, DeferredMerges>();
@@ -54,10 +54,10 @@ export class TransactionRows {
   #keyAdded: Key | undefined;
   readonly #reads: TransactionReads;
   readonly #size: TransactionSize;
-  readonly #settings: TransactionRowsParts["settings"];
+  readonly #settings: TransactionRowsDependencies["settings"];
   readonly #use: () => void;
 
-  constructor({ reads, size, settings, use }: TransactionRowsParts) {
+  constructor({ reads, size, settings, use }: TransactionRowsDependencies) {
     this.#reads = reads;
     this.#size = size;
     this.#settings = settings;
@@ -81,10 +81,10 @@ export class TransactionRows {
   }
 
   /**
-   * Implements CheckedView.assume(). If the key was already read before the last get(), any change
-   * to it still conflicts. A row that the transaction has written itself needs no check.
+   * Implements ConflictCheckedView.assume(). If the key was already read before the last get(), any
+   * change to it still conflicts. A row that the transaction has written itself needs no check.
    */
-  assume(key: Key, assumption: RowAssumption): void {
+  assume(key: Key, assumption: RowPrecondition): void {
     this.#use();
     if (this.#overlay.lookup(key) !== undefined) return;
     if (this.#keyAdded === key) this.#reads.keys.delete(key);
@@ -118,7 +118,7 @@ export class TransactionRows {
   read(
     key: Key,
     isChecked = !this.#settings.snapshotReads,
-    rows?: QueryRows,
+    rows?: QueryReadSet,
   ): Uint8Array | undefined {
     const own = this.#overlay.lookup(key);
     // Reading its own write cannot make a transaction conflict, so the key stays out of the read
@@ -133,7 +133,7 @@ export class TransactionRows {
     return this.#reads.snapshot.view.get(key);
   }
 
-  *range({ start, end }: ReadRange, options: RangeOptions, rows?: QueryRows): Iterable<Row> {
+  *range({ start, end }: ReadRange, options: RangeOptions, rows?: QueryReadSet): Iterable<Row> {
     this.#use();
     const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
     if (limit <= 0) return;
@@ -210,7 +210,7 @@ export class TransactionRows {
   }
 
   /** Returns a function that undoes later writes, and the later entries of `undoLog`. */
-  mark(undoLog: Hook[]): () => void {
+  mark(undoLog: TransactionHook[]): () => void {
     const size = this.#overlay.mark();
     const { length } = undoLog;
     return () => {
@@ -273,7 +273,7 @@ export class TransactionRows {
     const before = this.read(key, true);
     let value = before;
     for (const merge of changes.merges)
-      value = merge(value, this.#settings.earlyStamp ?? throwUnknownStamp);
+      value = merge(value, this.#settings.earlyStamp ?? throwCommitStampUnknown);
     this.#dropMerges(key);
     if (value === before) return;
     if (value === undefined) this.delete(key);
@@ -285,7 +285,7 @@ export class TransactionRows {
     try {
       return merge(value, () => {
         (this.stampedRows ??= new Set()).add(key);
-        return placeholderStamp();
+        return placeholderCommitStamp();
       });
     } catch (error) {
       // The error reveals something about the row's value, so it counts as a read.
@@ -301,7 +301,7 @@ export class TransactionRows {
     this.#changes.delete(key);
   }
 
-  #recordRange(range: ReadRange, rows: QueryRows | undefined): ReadRange {
+  #recordRange(range: ReadRange, rows: QueryReadSet | undefined): ReadRange {
     if (this.#settings.snapshotReads) {
       this.#reads.pin();
       return range;

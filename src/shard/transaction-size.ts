@@ -9,7 +9,7 @@ export const WRITE_OVERHEAD_BYTES = 160;
 export const READ_OVERHEAD_BYTES = 64;
 export const QUERY_OVERHEAD_BYTES = 512;
 
-export interface SizeLimits {
+export interface TransactionSizeLimits {
   /** The memory limit for the buffered writes and the read set together. */
   readonly bytesMax: number;
   /** The limit on the encoded size of the commit's writes. */
@@ -19,13 +19,13 @@ export interface SizeLimits {
 }
 
 export class TransactionSize {
-  readonly #limits: SizeLimits;
+  readonly #limits: TransactionSizeLimits;
   #bytes = 0;
   /** The part of `#bytes` that is used by writes. */
   #writeBytes = 0;
   #writtenBytes = 0;
 
-  constructor(limits: SizeLimits) {
+  constructor(limits: TransactionSizeLimits) {
     this.#limits = limits;
   }
 

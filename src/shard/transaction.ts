@@ -25,7 +25,7 @@ export type MergeFunction = (
  * A condition that a row must still meet at commit, for a reader that does not depend on the row's
  * whole value.
  */
-export interface RowAssumption {
+export interface RowPrecondition {
   /** Returns whether the row meets the condition at commit. If not, the commit has a conflict. */
   readonly holds: (row: Uint8Array | undefined) => boolean;
   /**
@@ -36,7 +36,7 @@ export interface RowAssumption {
 }
 
 /** The state that a transaction has read, without its own writes, and the state at its commit. */
-export interface QueryStates {
+export interface ReadAndCommitViews {
   readonly before: ReadView;
   readonly after: ReadView;
 }
@@ -44,7 +44,7 @@ export interface QueryStates {
 /** A reader whose result depends on only some of the changes to the rows that it reads. */
 export interface TrackedQuery {
   /** Whether the result may differ because another transaction has written this row. */
-  affects(key: Key, states: QueryStates): boolean;
+  affects(key: Key, states: ReadAndCommitViews): boolean;
   /** The rows that determine the result, whichever rows are read to find it. */
   readonly scope?: KeyRange;
   /**
@@ -55,12 +55,12 @@ export interface TrackedQuery {
 }
 
 /** A view whose reads may be checked at commit, as those of an interactive transaction are. */
-export interface CheckedView extends ReadView {
+export interface ConflictCheckedView extends ReadView {
   /**
    * Declares that a change to the row that get() has just returned is a conflict only if the row
    * then fails the condition `assumption`.
    */
-  assume?(key: Key, assumption: RowAssumption): void;
+  assume?(key: Key, assumption: RowPrecondition): void;
   /**
    * Returns a view of the same rows whose reads conflict only with writes that affect the query.
    * Its get() includes the changes of modify() but leaves them deferred. Do not use it for rows
@@ -75,7 +75,7 @@ export interface CheckedView extends ReadView {
   checked?<T>(run: () => T): T;
 }
 
-export interface Transaction extends CheckedView {
+export interface Transaction extends ConflictCheckedView {
   /**
    * The shard's time. It is constant during the operation, and never earlier than the last record.
    */
@@ -108,7 +108,7 @@ export interface Transaction extends CheckedView {
   /**
    * Stores a call that runs when a prepared commit is applied. It is for writes that depend on that
    * later moment, such as sequence numbers. The method exists only while a commit is being
-   * prepared. See FinishHandlers.
+   * prepared. See PreparedCommitHandlers.
    */
   atFinish?(kind: string, argument: Uint8Array): void;
   /**

@@ -9,7 +9,7 @@ import { toCronosError } from "../base/errors.ts";
 import type { LinkService } from "../cluster/links.ts";
 import type { SlotMap } from "../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../engine/common/all-settled-or-throw.ts";
-import { jsonValue } from "../models/events/topics/rows.ts";
+import { encodeJsonRowValue } from "../models/events/topics/rows.ts";
 import type { BucketPlacer } from "./documents/bucket-placer.ts";
 import { runMove } from "./moves/run-move.ts";
 import type { TopicPlacer } from "./topics/topic-placer.ts";
@@ -95,7 +95,7 @@ export class Balancer {
       const plan = readShardPlan(tx);
       const next = change(plan);
       tx.useReserve();
-      if (next !== plan) tx.put(planKey, jsonValue(next));
+      if (next !== plan) tx.put(planKey, encodeJsonRowValue(next));
     });
     this.resume();
   }
@@ -124,7 +124,7 @@ export class Balancer {
     if (links.isClosed || hasReachedMapVersion(shard.tip, routes.map.version)) return;
     await shard.execute((tx) => {
       tx.useReserve();
-      if (!this.isMoving) tx.put(reachedVersionKey, jsonValue(routes.map.version));
+      if (!this.isMoving) tx.put(reachedVersionKey, encodeJsonRowValue(routes.map.version));
     });
   }
 
@@ -182,7 +182,7 @@ export class Balancer {
   #store(map: SlotMap): Promise<void> {
     return this.#own.shard.execute((tx) => {
       tx.useReserve();
-      tx.put(slotMapKey, jsonValue(map));
+      tx.put(slotMapKey, encodeJsonRowValue(map));
     });
   }
 }

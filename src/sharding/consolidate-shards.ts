@@ -25,7 +25,7 @@ import {
   removeDrainedShards,
 } from "../engine/open/shard-directories.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
-import { duplicateIdsError, findSettledDuplicates } from "./documents/settled-duplicates.ts";
+import { duplicateIdsError, findConfirmedDuplicateIds } from "./documents/settled-duplicates.ts";
 import { withShardCount, withoutCluster } from "./placement/plan.ts";
 import {
   checkUnsharded,
@@ -154,7 +154,7 @@ class Consolidation {
    */
   #refuseDuplicateIds(): void {
     const viewOf = (shard: number) => must(this.#engines.get(shard)).shardParts.shard.tip;
-    const duplicates = findSettledDuplicates(viewOf);
+    const duplicates = findConfirmedDuplicateIds(viewOf);
     if (duplicates.length === 0) return;
     const advice = `\`cronosdb repair ${this.#dataDir}\` sets the extra documents aside`;
     throw this.#cannotMerge(duplicateIdsError(duplicates, advice));

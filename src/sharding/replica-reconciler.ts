@@ -4,9 +4,9 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { toCronosError } from "../base/errors.ts";
-import { isHolder } from "../cluster/assignment.ts";
-import type { ShardHolders } from "../cluster/assignment.ts";
-import { planNextHolders } from "../cluster/replica-moves.ts";
+import { nodeStoresShard } from "../cluster/assignment.ts";
+import type { NodesByShard } from "../cluster/assignment.ts";
+import { planReplicaAssignment } from "../cluster/replica-moves.ts";
 import type { ReplicaProcess } from "../cluster/replica-process.ts";
 import { peerName } from "../cluster/roster.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -21,7 +21,7 @@ const POLL_MS = 250;
  */
 const REPORT_AFTER_MS = 30_000;
 
-export interface ReplicaReconcilerParts {
+export interface ReplicaReconcilerDependencies {
   readonly shards: Shards;
   readonly process: ReplicaProcess;
   readonly leaders: Pick<LeaderReconciler, "isMoving" | "problem">;
@@ -32,7 +32,7 @@ export interface ReplicaReconcilerParts {
 }
 
 export class ReplicaReconciler {
-  readonly #parts: ReplicaReconcilerParts;
+  readonly #parts: ReplicaReconcilerDependencies;
   /**
    * The monotonic time in ms since which each replica has been down, by peer name. It is not
    * stored, because a new leader may itself have been disconnected.
@@ -42,7 +42,7 @@ export class ReplicaReconciler {
   #failure: string | undefined;
 
   /** Starts a background loop that runs until `shards` is closed. */
-  constructor(parts: ReplicaReconcilerParts) {
+  constructor(parts: ReplicaReconcilerDependencies) {
     this.#parts = parts;
     void this.#run();
   }
@@ -65,7 +65,7 @@ export class ReplicaReconciler {
     if (late !== undefined) return `Node ${late.node} has not caught up with shard ${late.shard}`;
     const leaving =
       held.find(({ node }) => plan.drained.includes(node)) ??
-      running.find(({ shard, node }) => !isHolder(plan, shard, node));
+      running.find(({ shard, node }) => !nodeStoresShard(plan, shard, node));
     const until = `until ${plan.replicas} other nodes have it, and no backup reads it`;
     return leaving && `Node ${leaving.node} keeps shard ${leaving.shard} ${until}`;
   }
@@ -127,7 +127,7 @@ export class ReplicaReconciler {
   }
 
   /** Returns the next assignment of shards to nodes, or undefined if it is unchanged. */
-  #next(plan: ShardPlan): ShardHolders | undefined {
+  #next(plan: ShardPlan): NodesByShard | undefined {
     const { shards, leaders, clock, replaceAfterMs } = this.#parts;
     const { replicas, holders = [], map, kept } = plan;
     if (replicas === undefined) return undefined;
@@ -139,7 +139,7 @@ export class ReplicaReconciler {
     };
     const isHandingOver = leaders.isMoving && leaders.problem === undefined;
     const wishes = { ...plan, replicas, holders, count, stored, isLost, isHandingOver };
-    const next = planNextHolders(this.#parts.process.roster.replicas, wishes);
+    const next = planReplicaAssignment(this.#parts.process.roster.replicas, wishes);
     return isDeepStrictEqual(next, holders) ? undefined : next;
   }
 }

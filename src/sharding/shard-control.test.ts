@@ -3,14 +3,14 @@ import { test } from "node:test";
 import { ShardedCluster } from "../../test/support/sharded-cluster.ts";
 import { SimulatedShards } from "../../test/support/simulated-shards.ts";
 import { ShardControl } from "./shard-control.ts";
-import type { ShardChange } from "./shard-control.ts";
+import type { ShardPlanChange } from "./shard-control.ts";
 
 test("ShardControl adds, splits, drains and evens out shards, and keys follow", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3, spread: 1 });
   const keys = Array.from({ length: 200 }, (_, n) => `k${n}`);
   await all.until(all.connect(0).call(["MSET", ...keys.flatMap((key) => [key, key])]));
   const control = new ShardControl({ shards: all.shards(0) });
-  const steps: readonly (readonly [ShardChange, number[]])[] = [
+  const steps: readonly (readonly [ShardPlanChange, number[]])[] = [
     [{ kind: "add shards", count: 1 }, [8192, 8192]],
     [{ kind: "move slots", shard: 2, slots: [0, 999] }, [7192, 8192, 1000]],
     [{ kind: "drain shard", shard: 1 }, [8192, 0, 8192]],
@@ -40,7 +40,7 @@ test("ShardControl keeps a drained node without shards until it is added again",
   const control = await all.control();
   const { drainedNodes, shards } = await all.until(control.status());
   assert.deepEqual([drainedNodes, shards[1]?.pinnedTo], [[first], undefined]);
-  const refusals: readonly (readonly [ShardChange, RegExp])[] = [
+  const refusals: readonly (readonly [ShardPlanChange, RegExp])[] = [
     [{ kind: "move shard", shard: 1, node: first }, /is drained/],
     [{ kind: "move shard", shard: 3, node: "n2" }, /from 0 to 2: got 3/],
     [{ kind: "drain node", node: "n4" }, /one of n1, n2, n3: got "n4"/],

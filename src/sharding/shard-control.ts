@@ -1,6 +1,6 @@
 /** Implements the operator's commands that show and change the shards. Runs on the meta shard. */
 import { CronosError } from "../base/errors.ts";
-import { holdersOf } from "../cluster/assignment.ts";
+import { nodesStoringShard } from "../cluster/assignment.ts";
 import type { ReplicaCount } from "../cluster/assignment.ts";
 import { findShardLeader } from "../cluster/roster.ts";
 import { META_SHARD } from "../cluster/slot-map.ts";
@@ -11,7 +11,7 @@ import type { ShardPlan } from "./placement/plan.ts";
 import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { Shards, TopicMove } from "./shards.ts";
 
-export type ShardChange =
+export type ShardPlanChange =
   | { readonly kind: "add shards"; readonly count: number }
   | { readonly kind: "drain shard"; readonly shard: number }
   | { readonly kind: "move slots"; readonly shard: number; readonly slots: [number, number] }
@@ -62,7 +62,7 @@ export interface ShardsStatus {
   readonly shards: readonly ShardStatus[];
 }
 
-export interface ShardControlParts {
+export interface ShardControlDependencies {
   readonly shards: Shards;
   /** `leaders` and `replicas` exist only in a cluster. */
   readonly leaders?: LeaderReconciler | undefined;
@@ -72,14 +72,14 @@ export interface ShardControlParts {
 }
 
 export class ShardControl {
-  readonly #parts: ShardControlParts;
+  readonly #parts: ShardControlDependencies;
   /**
    * Whether the last change was a bucket move. This selects the problem that status() reports,
    * which the caller reads as the result of that change.
    */
   #wasOfBucket = false;
 
-  constructor(parts: ShardControlParts) {
+  constructor(parts: ShardControlDependencies) {
     this.#parts = parts;
   }
 
@@ -100,7 +100,7 @@ export class ShardControl {
         (each) => each.shard === shard && each.role === "following",
       );
       const current = replicas.filter((each) => each.shard === shard && each.isCurrent === true);
-      const holders = holdersOf(plan, shard);
+      const holders = nodesStoringShard(plan, shard);
       return {
         shard,
         isUp: figures !== undefined,
@@ -130,18 +130,18 @@ export class ShardControl {
    * Resolves when the new plan is stored. The data moves afterwards, in the background. Throws
    * INVALID_ARGUMENT.
    */
-  async change(wanted: ShardChange | TopicMoveRequest | BucketMoveRequest): Promise<void> {
+  async change(wanted: ShardPlanChange | TopicMoveRequest | BucketMoveRequest): Promise<void> {
     const { shards, leaders, change = (each) => shards.balancer.change(each) } = this.#parts;
     this.#wasOfBucket = wanted.kind === "move bucket";
     if (wanted.kind === "move bucket") return shards.documents.move(wanted);
     if (wanted.kind === "move topic") return shards.moveTopic(wanted);
     return change((plan) => {
       const next = this.#changed(plan, wanted);
-      return leaders === undefined ? next : withKeptShards(next, plan);
+      return leaders === undefined ? next : withPeakShardCount(next, plan);
     });
   }
 
-  #changed(plan: ShardPlan, change: ShardChange): ShardPlan {
+  #changed(plan: ShardPlan, change: ShardPlanChange): ShardPlan {
     switch (change.kind) {
       case "add shards":
         return addShards(plan, change.count);
@@ -208,7 +208,7 @@ export class ShardControl {
 }
 
 /** Updates `kept` in a new plan, so that a cluster keeps running every shard that it has had. */
-export function withKeptShards(next: ShardPlan, before: ShardPlan): ShardPlan {
+export function withPeakShardCount(next: ShardPlan, before: ShardPlan): ShardPlan {
   return { ...next, kept: Math.max(before.kept, before.map.shards.length, next.map.shards.length) };
 }
 

@@ -5,7 +5,7 @@
  */
 import type { CronosError } from "../base/errors.ts";
 import { Links } from "../cluster/links.ts";
-import type { LinksParts, LinkService } from "../cluster/links.ts";
+import type { LinksDependencies, LinkService } from "../cluster/links.ts";
 import { shardNumbers, META_SHARD } from "../cluster/slot-map.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { countAllKeys } from "../models/keys/keys.ts";
@@ -14,7 +14,7 @@ import { awaitWithTimeout } from "../ports/sleep.ts";
 import { exclusiveFootprint } from "../shard/retry-priorities.ts";
 import { ShardedDocuments } from "./documents/sharded-documents.ts";
 import { ShardedTopics } from "./topics/sharded-topics.ts";
-import type { EventParts } from "./topics/topic-parts.ts";
+import type { LocalEventDependencies } from "./topics/topic-parts.ts";
 import type { Documents } from "../engine/documents/documents.ts";
 import { abortableWait } from "../engine/keys/key-waits.ts";
 import type { KeyWaits } from "../engine/keys/key-waits.ts";
@@ -27,37 +27,37 @@ import type { OtherShards } from "../engine/parts/other-shards.ts";
 import type { ShardLocator } from "../engine/parts/shard-locations.ts";
 import type { ForwardedWrites } from "./points/forwarded-writes.ts";
 import { PointMover } from "./points/point-mover.ts";
-import { shareSeries } from "./points/share-series.ts";
-import type { SeriesParts } from "./points/share-series.ts";
+import { connectSeriesServices } from "./points/share-series.ts";
+import type { SeriesLinkDependencies } from "./points/share-series.ts";
 import type { CrossShardSession } from "../engine/library/library-session.ts";
 import type { Session } from "../engine/sessions/session.ts";
-import { AllKeys } from "./keys/all-keys.ts";
+import { CrossShardKeyAdmin } from "./keys/all-keys.ts";
 import { IncomingElements } from "./moves/incoming-elements.ts";
 import { Balancer } from "./balancer.ts";
-import type { Branches } from "./transactions/branches.ts";
+import type { TransactionBranches } from "./transactions/branches.ts";
 import { Coordinator } from "./transactions/coordinator.ts";
 import type { CoordinatorHost } from "./transactions/coordinator.ts";
-import { HeldRows } from "./transactions/held-rows.ts";
+import { RowLocks } from "./transactions/held-rows.ts";
 import { KeyLocks } from "./transactions/key-locks.ts";
 import { LogEndGuard } from "./links/log-ends.ts";
 import { OrderedMapMover } from "./moves/map-mover.ts";
-import { MetaCopy } from "./links/meta-copy.ts";
-import type { MetaCopyParts } from "./links/meta-copy.ts";
+import { MetaRowReplicator } from "./links/meta-copy.ts";
+import type { MetaRowReplicatorDependencies } from "./links/meta-copy.ts";
 import { KeyMover } from "./moves/key-mover.ts";
-import type { LocalShard, ShardParts } from "./links/local-shard.ts";
+import type { LocalShard, LocalShardDependencies } from "./links/local-shard.ts";
 import { processesNeeded, withShardCount } from "./placement/plan.ts";
-import { transactionsHost } from "./transactions/transactions-host.ts";
+import { createTransactionsHost } from "./transactions/transactions-host.ts";
 import { ShardVerifier } from "./links/shard-verifier.ts";
-import { routedKeys } from "./keys/routed-keys.ts";
+import { createRoutedKeys } from "./keys/routed-keys.ts";
 import type { WithCoordinator } from "./keys/routed-keys.ts";
-import { routedZMap } from "./keys/routed-zmap.ts";
+import { createRoutedZMap } from "./keys/routed-zmap.ts";
 import { CrossShardWaits } from "./keys/cross-shard-waits.ts";
 import { LoadBalancer } from "./placement/load-balancer.ts";
-import { shardLocator } from "./placement/locator.ts";
+import { createShardLocator } from "./placement/locator.ts";
 import { SlotRoutes } from "./placement/routes.ts";
 import { slotMapKey, decodePlacement } from "../engine/layout/rows.ts";
 import { ShardHealth } from "./links/shard-health.ts";
-import { NotificationHolds } from "./links/notification-holds.ts";
+import { KeyNotificationDelays } from "./links/notification-holds.ts";
 import { BackgroundTasks } from "./links/background-tasks.ts";
 import { SharedKeyTracking } from "./links/shared-key-tracking.ts";
 import { SharedChannels } from "./links/shared-channels.ts";
@@ -70,11 +70,11 @@ const REPORT_MS_MAX = 2_000;
 const LEAVE_MS_MAX = 2_000;
 
 /** The parts of the engine that `Shards` depends on. */
-export interface ShardEngine extends MetaCopyParts, StatsSource {
-  readonly shardParts: ShardParts & {
+export interface ShardEngine extends MetaRowReplicatorDependencies, StatsSource {
+  readonly shardParts: LocalShardDependencies & {
     readonly random: Random;
-    readonly series: SeriesParts;
-    readonly topics: EventParts;
+    readonly series: SeriesLinkDependencies;
+    readonly topics: LocalEventDependencies;
   };
   readonly documents: Documents;
   readonly pubsub: PubSub;
@@ -83,7 +83,7 @@ export interface ShardEngine extends MetaCopyParts, StatsSource {
   shards: OtherShards | undefined;
 }
 
-export interface ShardsOptions extends Omit<LinksParts, "clock" | "time"> {
+export interface ShardsOptions extends Omit<LinksDependencies, "clock" | "time"> {
   /**
    * Whether the process belongs to a cluster node, whose logs are not in the shards' directories.
    */
@@ -127,10 +127,10 @@ interface Calls {
 export class Shards implements OtherShards {
   readonly links: Links;
   readonly routes: SlotRoutes;
-  readonly branches: Branches;
+  readonly branches: TransactionBranches;
   readonly changes: SharedKeyTracking;
-  readonly holds: NotificationHolds;
-  readonly allKeys: AllKeys;
+  readonly holds: KeyNotificationDelays;
+  readonly allKeys: CrossShardKeyAdmin;
   readonly waits: CrossShardWaits;
   readonly topics: ShardedTopics;
   readonly documents: ShardedDocuments;
@@ -149,7 +149,7 @@ export class Shards implements OtherShards {
   onLeaving = async (_shard: number): Promise<void> => {};
   readonly #own: LocalShard;
   readonly #host: CoordinatorHost;
-  readonly #meta: MetaCopy;
+  readonly #meta: MetaRowReplicator;
   readonly #ends: LogEndGuard | undefined;
   readonly #service: LinkService<Calls>;
 
@@ -159,13 +159,13 @@ export class Shards implements OtherShards {
     const links = new Links({ ...options, clock, time: shard });
     const routes = new SlotRoutes(decodePlacement(shard.tip.get(slotMapKey)), clock);
     const locks = new KeyLocks();
-    const held = new HeldRows(clock);
+    const held = new RowLocks(clock);
     const tasks = new BackgroundTasks({ ...engine.shardParts, links, onFault: options.onFault });
     const own: LocalShard = { ...engine.shardParts, links, routes, locks, held, tasks };
     const { documents } = engine;
     const maps = new OrderedMapMover(own);
     const run = Buffer.from(random.bytes(9)).toString("base64");
-    const { prepared, branches, snapshots } = (this.#host = transactionsHost(own, {
+    const { prepared, branches, snapshots } = (this.#host = createTransactionsHost(own, {
       run,
       maps,
       fetch: (namespaceId, keys) => mover.fetch(namespaceId, keys),
@@ -178,7 +178,7 @@ export class Shards implements OtherShards {
     this.links = links;
     this.routes = routes;
     this.branches = branches;
-    this.writes = shareSeries({ ...own, ...series });
+    this.writes = connectSeriesServices({ ...own, ...series });
     const owners = (): readonly number[] => this.balancer.owners;
     const checkCurrent = (): void => {
       if (this.outdatedError !== undefined) throw this.outdatedError;
@@ -192,15 +192,15 @@ export class Shards implements OtherShards {
     const placers = { topics: topics.placer, buckets: this.documents.placer };
     this.balancer = new Balancer(own, { keys: mover, maps, points, ...placers });
     const self = { token: run, address: options.grpcAddress };
-    this.locator = shardLocator({ ...own, self, topics, documents, checkCurrent });
-    const meta = (this.#meta = new MetaCopy(own, engine));
+    this.locator = createShardLocator({ ...own, self, topics, documents, checkCurrent });
+    const meta = (this.#meta = new MetaRowReplicator(own, engine));
     this.#ends = options.isNode === true ? undefined : new LogEndGuard(own);
     this.changes = new SharedKeyTracking(links, engine.keyspaceEvents.tracking, branches);
-    this.holds = new NotificationHolds(own);
+    this.holds = new KeyNotificationDelays(own);
     shareServices(own, engine);
     this.health = new ShardHealth(own);
     this.verifier = new ShardVerifier(own);
-    this.allKeys = new AllKeys(this.#withCoordinator);
+    this.allKeys = new CrossShardKeyAdmin(this.#withCoordinator);
     this.waits = new CrossShardWaits(this.#host);
     this.#service = links.offer<Calls>("report", {
       leaving: async (from) => {
@@ -272,7 +272,7 @@ export class Shards implements OtherShards {
 
   /** Returns the library's key API for use outside of transactions. */
   keysOf(namespace: string): KeysApi {
-    return routedKeys(this.#withCoordinator, namespace, {
+    return createRoutedKeys(this.#withCoordinator, namespace, {
       clock: this.#own.clock,
       until: this.#untilKey,
     });
@@ -290,7 +290,7 @@ export class Shards implements OtherShards {
 
   zmapOf(namespace: string, run = this.#withCoordinator): ZMapApi {
     const apart = () => this.routes.runRouted(async () => this.coordinate(this.#own.openSession()));
-    return routedZMap({ run, apart, namespace });
+    return createRoutedZMap({ run, apart, namespace });
   }
 
   /** Wraps a library session on the meta shard, so that its transactions can use all shards. */
@@ -298,7 +298,7 @@ export class Shards implements OtherShards {
     const coordinator = this.coordinate(session);
     return {
       transactions: coordinator,
-      keysOf: (namespace) => routedKeys((work) => work(coordinator), namespace),
+      keysOf: (namespace) => createRoutedKeys((work) => work(coordinator), namespace),
       zmapOf: (namespace) => this.zmapOf(namespace, (work) => work(coordinator)),
       useOwn: () => coordinator.use(META_SHARD, false),
       changeEvents: (namespaceId, change) => {

@@ -1,7 +1,7 @@
 /** Tests buckets in transactions, both embedded and over the network. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { libraryDatabase } from "../../src/jobs/with-jobs.ts";
+import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
 import type { Database } from "../../src/engine/library/database-api.ts";
 import { hasCode } from "../support/test-shard.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
@@ -16,7 +16,7 @@ const bob: Order = { customer: "bob", total: 5 };
 
 test("tx.bucket() changes documents, keys and events atomically", async (t) => {
   const { database } = await serveDatabase(t);
-  const db: Database = libraryDatabase(database);
+  const db: Database = createLibraryDatabase(database);
   const orders = db.bucket<Order>("orders");
   const left = await db.transact((tx) => {
     const bucket = tx.bucket<Order>("orders");

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { libraryDatabase } from "../../src/jobs/with-jobs.ts";
+import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
 import type { Database } from "../../src/engine/library/database-api.ts";
 import { ObjectId } from "../../src/engine/documents/library/values.ts";
 import { hasCode } from "../support/test-shard.ts";
@@ -25,7 +25,7 @@ type Db = Omit<Database, "transact">;
 function testBoth(name: string, run: (db: Db, t: TestContext) => Promise<void>): void {
   test(`${name}, in one process`, async (t) => {
     const { database } = await serveDatabase(t);
-    await run(libraryDatabase(database), t);
+    await run(createLibraryDatabase(database), t);
   });
   test(`${name}, over the network`, async (t) => {
     const { remote } = await serveDatabase(t);

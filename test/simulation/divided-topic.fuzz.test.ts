@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import type { GroupInfo, Page } from "../../src/engine/events/events-api.ts";
-import type { ScopedEvents } from "../../src/engine/events/events-service.ts";
+import type { NamespaceEventsApi } from "../../src/engine/events/events-service.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { TopicShards } from "../support/sharded-topics.ts";
@@ -17,7 +17,11 @@ const PARTITIONS = 5;
 /** These fields are ignored because they depend on how long calls take. */
 const times = /^(?:createdAt|deadAt|lastRebalanceAt|memberOffsets)$/;
 
-type Call = (events: ScopedEvents, topic: string, front: ScopedEvents) => Promise<unknown>;
+type Call = (
+  events: NamespaceEventsApi,
+  topic: string,
+  front: NamespaceEventsApi,
+) => Promise<unknown>;
 
 /** Sorts groups by name, because their order changes when a topic is reopened. */
 function byName(groups: readonly GroupInfo[]): GroupInfo[] {
@@ -33,7 +37,7 @@ async function allPages<Item>(read: (after: { after?: string }) => Promise<Page<
 }
 
 /** Consumes all ready events of the group and fails a third of them. */
-async function work(events: ScopedEvents, topic: string, group: string): Promise<string[]> {
+async function work(events: NamespaceEventsApi, topic: string, group: string): Promise<string[]> {
   const ids: string[] = [];
   for (;;) {
     const taken = await events.takeEncoded({ topic, group, count: 7, waitMs: 0 }).taken;

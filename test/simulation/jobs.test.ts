@@ -7,7 +7,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { defineJob, defineWorkflow, PermanentError } from "../../src/index.ts";
 import type { Database, EventWorker } from "../../src/index.ts";
-import { libraryDatabase } from "../../src/jobs/with-jobs.ts";
+import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { EngineFixture, waitForIdle } from "../support/engine-fixture.ts";
 import { ignoreFailures } from "../support/library-database.ts";
@@ -136,7 +136,7 @@ async function simulate(t: TestContext, seed: number): Promise<void> {
   const batchIds = range(BATCHES).map((n) => `batch-${n}`);
   const plans = [...runIds.map(orderRequests), ...batchIds.map(batchRequests)];
   const clients = plans.map((requests) => new Client(requests));
-  let db = libraryDatabase(fixture.engine);
+  let db = createLibraryDatabase(fixture.engine);
   const started: EventWorker[] = [];
   // The workers of a killed server would retry their set-up for ever, and keep this process alive.
   t.after(() => abandon(started));
@@ -148,7 +148,7 @@ async function simulate(t: TestContext, seed: number): Promise<void> {
   let processes = [start(), start()];
   const killServer = async (): Promise<void> => {
     await fixture.kill(random.below(2000));
-    db = libraryDatabase(fixture.engine);
+    db = createLibraryDatabase(fixture.engine);
     processes = [start(), start()];
   };
   const killWorker = (): void => {

@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { sleep } from "../../src/ports/sleep.ts";
 import type { BucketMoveRequest } from "../../src/sharding/documents/sharded-documents.ts";
-import type { ShardChange } from "../../src/sharding/shard-control.ts";
+import type { ShardPlanChange } from "../../src/sharding/shard-control.ts";
 import { RandomHistory } from "../isolation/random-history.ts";
 import { REPLACE_AFTER_MS, ShardedCluster } from "../support/sharded-cluster.ts";
 import { mapNamespaces } from "../support/sharded-maps.ts";
@@ -29,12 +29,12 @@ async function disturb(all: ShardedCluster, fault: (typeof faults)[number], isLo
   const anyNode = (): string => must(names[random.below(names.length)]);
   const shard = random.below(all.doors);
   const node = anyNode();
-  const changes: readonly ShardChange[] = [
+  const changes: readonly ShardPlanChange[] = [
     { kind: "drain node", node },
     { kind: "move shard", shard, node },
   ];
   // The leader may not know the node yet, or lose its lease.
-  const ask = async (change: ShardChange | BucketMoveRequest) => {
+  const ask = async (change: ShardPlanChange | BucketMoveRequest) => {
     (await all.control()).change(change).catch(() => {});
   };
   await ask(must(changes[random.below(changes.length)]));

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { previewInstants } from "../../src/models/events/schedules/cron.ts";
+import { previewCronInstants } from "../../src/models/events/schedules/cron.ts";
 import { openDirectory } from "../../src/engine/open/open.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -60,7 +60,7 @@ for (const seed of seeds(5)) {
     }
     await machine.clock.advance(10_000);
     const now = machine.clock.now();
-    const instants = previewInstants({ cron, timeZone: "UTC" }, { count: 1000, from: start });
+    const instants = previewCronInstants({ cron, timeZone: "UTC" }, { count: 1000, from: start });
     const passed = instants.filter((instant) => instant <= now);
     const expected = names.flatMap((name) => passed.map((instant) => `${name}@${instant}`));
     for (const schedule of await db.events.listSchedules("t")) {

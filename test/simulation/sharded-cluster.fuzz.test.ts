@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { preparedKind, rowsWithPrefix } from "../../src/engine/layout/rows.ts";
-import type { ShardChange } from "../../src/sharding/shard-control.ts";
+import type { ShardPlanChange } from "../../src/sharding/shard-control.ts";
 import { ShardedCluster } from "../support/sharded-cluster.ts";
 import { mapNamespaces } from "../support/sharded-maps.ts";
 import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";
@@ -38,7 +38,7 @@ async function disturb(all: ShardedCluster): Promise<void> {
     for (const each of hit) each.hasServers = true;
   } else {
     const first = random.below(12_000);
-    const change: ShardChange =
+    const change: ShardPlanChange =
       random.below(2) === 0
         ? { kind: "move shard", shard, node: `n${1 + random.below(3)}` }
         : { kind: "move slots", shard, slots: [first, first + 4_000] };

@@ -8,7 +8,10 @@ import { RemoteSubscription } from "../../src/client/remote-subscription.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { EventDelivery, SubscribeOptions } from "../../src/engine/events/events-api.ts";
 import { Worker } from "../../src/engine/events/worker.ts";
-import type { GroupLimits, Limits } from "../../src/models/events/groups/group-limits.ts";
+import type {
+  GroupLimits,
+  ConcurrencyAndRateLimits,
+} from "../../src/models/events/groups/group-limits.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { waitForIdle } from "../support/engine-fixture.ts";
@@ -252,7 +255,7 @@ export class LimitsWorld {
     return this.#pick(among.filter(({ isWithdrawn }) => !isWithdrawn));
   }
 
-  #someLimits(least: number): Limits {
+  #someLimits(least: number): ConcurrencyAndRateLimits {
     const perMs = this.#pick([1000, 5000, 60_000, day, 7 * day]);
     const rate = { events: least + this.random.below(5), perMs };
     const concurrency = 1 + this.random.below(least);
@@ -262,7 +265,7 @@ export class LimitsWorld {
   #nextLimits(): GroupLimits {
     const last = this.#declared.at(-1)?.limits;
     if (last !== undefined && this.random.below(4) > 0) return structuredClone(last);
-    const varied = ({ concurrency, rate }: Limits): Limits => ({
+    const varied = ({ concurrency, rate }: ConcurrencyAndRateLimits): ConcurrencyAndRateLimits => ({
       ...(concurrency && { concurrency: concurrency + this.random.below(2) }),
       ...(rate && { rate: { ...rate, events: rate.events + this.random.below(3) } }),
     });
@@ -276,7 +279,7 @@ export class LimitsWorld {
 }
 
 /** Asserts that the last run is allowed by some limit that was in force when it was dispatched. */
-function checkLimits(runs: readonly Run[], inForce: readonly Limits[]): void {
+function checkLimits(runs: readonly Run[], inForce: readonly ConcurrencyAndRateLimits[]): void {
   const { from } = runs.at(-1) as Run;
   const running = runs.filter(({ isRunning }) => isRunning);
   const concurrency = Math.max(...inForce.map((each) => each.concurrency ?? Infinity));

@@ -1,7 +1,7 @@
 /** Helpers that build segments of the deduplication index in a RowStore and search them. */
 import assert from "node:assert/strict";
-import { mixHash1, mixHash2 } from "../../src/models/events/dedup/dedup-hash.ts";
-import type { EntrySource } from "../../src/models/events/dedup/dedup-segment-writer.ts";
+import { dedupHash1, dedupHash2 } from "../../src/models/events/dedup/dedup-hash.ts";
+import type { DedupEntrySource } from "../../src/models/events/dedup/dedup-segment-writer.ts";
 import { DedupSegmentWriter } from "../../src/models/events/dedup/dedup-segment-writer.ts";
 import type { DedupSegment } from "../../src/models/events/dedup/dedup-segment.ts";
 import { DedupTable } from "../../src/models/events/dedup/dedup-table.ts";
@@ -18,12 +18,12 @@ export interface DedupEntry {
 export function hashedEntries(first: number, count: number): DedupEntry[] {
   return Array.from({ length: count }, (_, k) => {
     const offset = first + k;
-    return { hash1: mixHash1(1, offset), hash2: mixHash2(1, offset), offset };
+    return { hash1: dedupHash1(1, offset), hash2: dedupHash2(1, offset), offset };
   });
 }
 
 /** Returns a source that yields the entries in sorted order. */
-export function sortedEntrySource(entries: readonly DedupEntry[]): EntrySource {
+export function sortedEntrySource(entries: readonly DedupEntry[]): DedupEntrySource {
   const table = new DedupTable();
   for (const { hash1, hash2, offset } of entries) {
     assert.ok(table.add(hash1, hash2, 3, offset));
@@ -38,7 +38,7 @@ export function sortedEntrySource(entries: readonly DedupEntry[]): EntrySource {
 }
 
 /** Writes a segment slice by slice. The time of its newest entry is set to 1000 + id. */
-export function writeSegment(store: RowStore, id: number, from: EntrySource): DedupSegment {
+export function writeSegment(store: RowStore, id: number, from: DedupEntrySource): DedupSegment {
   const writer = new DedupSegmentWriter(id, from);
   while (!store.run((tx) => writer.writeSlice(tx)));
   return store.run((tx) => writer.finish(tx, 1000 + id));

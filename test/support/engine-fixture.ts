@@ -14,7 +14,7 @@ import type {
 } from "../../src/engine/events/encoded-events.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import type { EventInput, StoredEvent, TopicSettings } from "../../src/engine/events/events-api.ts";
-import type { ScopedEvents } from "../../src/engine/events/events-service.ts";
+import type { NamespaceEventsApi } from "../../src/engine/events/events-service.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import { engineSettings } from "../../src/engine/common/settings.ts";
@@ -77,7 +77,7 @@ export class EngineFixture {
     return this.#engine;
   }
 
-  get events(): ScopedEvents {
+  get events(): NamespaceEventsApi {
     return this.engine.events;
   }
 
@@ -95,7 +95,7 @@ export class EngineFixture {
     id: string,
     at?: number,
     more?: Partial<EventInput>,
-  ): ReturnType<ScopedEvents["publish"]> {
+  ): ReturnType<NamespaceEventsApi["publish"]> {
     return this.events.publish(this.event(id, at, more));
   }
 

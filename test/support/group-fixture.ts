@@ -3,13 +3,13 @@
  * fired and which of them are settled or in flight.
  */
 import assert from "node:assert/strict";
-import { appendFiredLog, firedRowEnd } from "../../src/models/events/topics/fired.ts";
+import { appendFiredLog, firedRowEndSequence } from "../../src/models/events/topics/fired.ts";
 import { GroupPartition } from "../../src/models/events/groups/group-partition.ts";
 import { GroupBlockCache } from "../../src/models/events/groups/group-block-cache.ts";
 import { Partition } from "../../src/models/events/topics/partition.ts";
 import { decodePosition, encodePosition } from "../../src/models/events/topics/position.ts";
 import type { FiredSpan } from "../../src/models/events/topics/due-span.ts";
-import type { GroupSpan } from "../../src/models/events/groups/span-list.ts";
+import type { GroupEventRange } from "../../src/models/events/groups/span-list.ts";
 import { RowStore } from "./row-store.ts";
 
 interface ModelEvent {
@@ -30,7 +30,7 @@ export class GroupFixture {
   at: GroupPartition;
   /** The fired events, indexed by sequence number. */
   readonly events: ModelEvent[] = [];
-  readonly out: GroupSpan[] = [];
+  readonly out: GroupEventRange[] = [];
   /** The most recently stored position of the group. */
   stored: Buffer;
   #nextOffset = 0;
@@ -93,7 +93,7 @@ export class GroupFixture {
 
   /** Settles some in-flight spans in one transaction, which rolls back if `isUndone` is set. */
   settle(nths: readonly number[], isUndone: boolean): void {
-    const settling: GroupSpan[] = [];
+    const settling: GroupEventRange[] = [];
     for (const nth of nths) {
       const span = this.out[nth % Math.max(1, this.out.length)];
       if (span !== undefined && !settling.includes(span)) settling.push(span);
@@ -126,7 +126,7 @@ export class GroupFixture {
     const { firedPrefix, firedEnd } = this.partition;
     this.store.run((tx) => {
       for (const row of this.store.range(firedPrefix, firedEnd)) {
-        if (firedRowEnd(row) <= this.at.settledSequence) tx.delete(row[0]);
+        if (firedRowEndSequence(row) <= this.at.settledSequence) tx.delete(row[0]);
       }
     });
   }
@@ -175,7 +175,7 @@ export class GroupFixture {
     return at;
   }
 
-  #mark(span: GroupSpan, change: (event: ModelEvent) => void): void {
+  #mark(span: GroupEventRange, change: (event: ModelEvent) => void): void {
     for (let k = 0; k < span.count; k++) {
       const event = this.events[span.sequence + k];
       assert.equal(event?.offset, span.offset + k);

@@ -1,7 +1,7 @@
 /** An HTTP server on an in-memory database with users, to test results, batches and workflows. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { libraryDatabase } from "../../src/jobs/with-jobs.ts";
+import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { listenHttp } from "../../src/protocols/http/http-server.ts";
 import type { HttpBackend } from "../../src/protocols/http/route.ts";
@@ -14,7 +14,7 @@ export async function serveHttpJobs(t: TestContext) {
   const clock = new RealClock();
   const { engine } = await memoryEngine(clock);
   const { events, encoded, users, monitors } = engine;
-  const db = libraryDatabase(engine);
+  const db = createLibraryDatabase(engine);
   const backend: HttpBackend = {
     events,
     encoded,

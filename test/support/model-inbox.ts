@@ -1,7 +1,7 @@
 /** A subscriber for the events model that records its deliveries. */
 import type { SubscribeRequest } from "../../src/models/events/deliveries/consumers.ts";
 import type { EventsModel } from "../../src/models/events/events-model.ts";
-import type { Delivery, Member, Subscriber } from "../../src/models/events/groups/group.ts";
+import type { Delivery, GroupMember, Subscriber } from "../../src/models/events/groups/group.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { waitForIdle } from "./engine-fixture.ts";
 
@@ -57,7 +57,7 @@ export class ModelInbox implements Subscriber {
 export async function subscribeInbox(
   model: EventsModel,
   request: Partial<SubscribeRequest> = {},
-): Promise<{ readonly inbox: ModelInbox; readonly member: Member }> {
+): Promise<{ readonly inbox: ModelInbox; readonly member: GroupMember }> {
   const inbox = new ModelInbox();
   const member = await model.consumers.subscribe({ ...defaults, ...request }, inbox);
   await waitForIdle();

@@ -4,7 +4,12 @@
  */
 import { keyU48 } from "../../src/base/key.ts";
 import { shardTimeMs } from "../../src/base/ids.ts";
-import { Block, blockSize, dueSpansOf, writeBlock } from "../../src/models/events/topics/block.ts";
+import {
+  Block,
+  blockSize,
+  groupByDueTime,
+  writeBlock,
+} from "../../src/models/events/topics/block.ts";
 import { EventList } from "../../src/models/events/messages/event-list.ts";
 import { appendFiredLog } from "../../src/models/events/topics/fired.ts";
 import { loadPartition } from "../../src/models/events/topics/partition-checkpoint.ts";
@@ -42,7 +47,10 @@ export class PartitionFixture {
         due: (k: number) => dues[k] as number,
       };
       writeBlock(tx.reserve(partition.blocksPrefix + keyU48(first), total), source, sameDue);
-      for (const { due, position, count } of dueSpansOf(dues.length, (k) => dues[k] as number)) {
+      for (const { due, position, count } of groupByDueTime(
+        dues.length,
+        (k) => dues[k] as number,
+      )) {
         putDueSpan(tx, partition, { due, offset: first + position, count });
       }
     });

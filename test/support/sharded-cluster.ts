@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { isHolder } from "../../src/cluster/assignment.ts";
+import { nodeStoresShard } from "../../src/cluster/assignment.ts";
 import { ClusterNode } from "../../src/cluster/cluster-node.ts";
 import type { CopyProgress } from "../../src/cluster/copy-rows.ts";
 import type { ClusterNodeOptions } from "../../src/cluster/node-options.ts";
@@ -281,7 +281,7 @@ export class ShardedCluster {
       const assignment = clock.isPaused ? undefined : process?.assignment;
       for (const each of this.replicas) {
         if (assignment === undefined || each.name !== name || each.hasDirectory) continue;
-        if (isHolder(assignment, each.shard, name)) void each.start();
+        if (nodeStoresShard(assignment, each.shard, name)) void each.start();
       }
     }
     this.time.after(250, () => this.#supervise());

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import type { Engine } from "../../src/engine/engine.ts";
-import { DIRECT_BYTES_MIN } from "../../src/sharding/points/direct-writes.ts";
+import { OFFLOADED_BODY_BYTES_MIN } from "../../src/sharding/points/direct-writes.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
 import { TIME_MAX, TIME_MIN } from "../../src/models/series/catalog/series-time.ts";
 import type { WriteReport } from "../../src/models/series/lines/write-report.ts";
@@ -20,7 +20,7 @@ export function pointPerHost(fields: string, second: number, name = "m"): string
 
 /** Repeats the lines until the body is large enough to be parsed by another process. */
 export function repeatToDirectWriteSize(lines: string): string {
-  return `${lines}\n`.repeat(Math.ceil(DIRECT_BYTES_MIN / lines.length));
+  return `${lines}\n`.repeat(Math.ceil(OFFLOADED_BODY_BYTES_MIN / lines.length));
 }
 
 export class SeriesShards {

@@ -7,7 +7,7 @@ import type {
   EncodedSubscribeOptions,
   EncodedSubscriber,
 } from "../../src/engine/events/encoded-events.ts";
-import type { ScopedEvents } from "../../src/engine/events/events-service.ts";
+import type { NamespaceEventsApi } from "../../src/engine/events/events-service.ts";
 import type { RemoteTransactionEvents } from "../../src/engine/library/async-transaction-api.ts";
 import { sleep } from "../../src/ports/sleep.ts";
 import { partitionShardsOf, partitionsOn } from "../../src/sharding/topics/topic-location.ts";
@@ -53,7 +53,7 @@ export class TopicShards {
     return new TopicShards(await SimulatedShards.start(t, { count: 3, balancer: "off", ...plan }));
   }
 
-  get events(): ScopedEvents {
+  get events(): NamespaceEventsApi {
     return this.all.engine(0).events;
   }
 
@@ -108,7 +108,7 @@ export class TopicShards {
   }
 
   /** Returns the events API that clients of the shard's process use. */
-  eventsAt(shard: number): ScopedEvents {
+  eventsAt(shard: number): NamespaceEventsApi {
     return this.all.engine(shard).events;
   }
 

@@ -1,6 +1,6 @@
 /** An in-memory network between cluster nodes, with simulated delays and partitions. */
 import { CronosError } from "../../src/base/errors.ts";
-import type { Peers } from "../../src/cluster/peers.ts";
+import type { PeerMessaging } from "../../src/cluster/peers.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import type { Random } from "../../src/ports/random.ts";
 
@@ -39,7 +39,7 @@ export class SimulatedNetwork {
   }
 
   /** Connects a node. The connection works until it is closed or the same name connects again. */
-  connect(name: string, clock: Clock): Peers {
+  connect(name: string, clock: Clock): PeerMessaging {
     const node: Node = { clock, news: [], answer: undefined, messages: [] };
     this.#nodes.set(name, node);
     const isOpen = (): boolean => this.#nodes.get(name) === node;

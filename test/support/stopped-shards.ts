@@ -4,7 +4,7 @@ import { epoch, logIndex } from "../../src/base/ids.ts";
 import { nodeFile } from "../../src/cluster/node-file.ts";
 import type { DetachConnection } from "../../src/engine/open/leave-cluster.ts";
 import { alignShards } from "../../src/sharding/offline/align-shards.ts";
-import type { AlignShardsParts } from "../../src/sharding/offline/align-shards.ts";
+import type { AlignShardsDependencies } from "../../src/sharding/offline/align-shards.ts";
 import { shardDirectory } from "../../src/engine/layout/directories.ts";
 import { withStoppedShards } from "../../src/sharding/offline/stopped-shards.ts";
 import { openStreamLog } from "../../src/log/jetstream/jetstream-log.ts";
@@ -74,7 +74,7 @@ export class StoppedNode {
     return log.append({ index: logIndex(log.head + 1), time, epoch: epoch(1), chunks: [] });
   }
 
-  align(given: Partial<AlignShardsParts> = {}): Promise<void> {
+  align(given: Partial<AlignShardsDependencies> = {}): Promise<void> {
     const parts = { ...this.parts, connect: this.connect, ...given };
     const aligned = withStoppedShards("data", parts, async (shards) => {
       await alignShards(shards, parts);

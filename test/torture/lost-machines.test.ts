@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
 import { verifyCluster } from "../../src/cli/cluster/remote-cluster.ts";
-import { brokerReport } from "../../src/cluster/broker-report.ts";
+import { collectBrokerReport } from "../../src/cluster/broker-report.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { DocumentBank } from "../support/document-bank.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
@@ -33,7 +33,9 @@ const valueOf = (key: string): string => key.padEnd(20_000, "x");
 async function currentCopies({ addresses: servers }: NatsCluster): Promise<string[][]> {
   const connection = await connectNats(servers);
   const place = { servers, shard: "0", shardCount: () => SHARDS };
-  const { streams } = await brokerReport(connection, place).finally(() => connection.close());
+  const { streams } = await collectBrokerReport(connection, place).finally(() =>
+    connection.close(),
+  );
   return streams.map(({ copies }) => {
     return copies.filter(({ state }) => state === "current").map(({ server }) => server);
   });

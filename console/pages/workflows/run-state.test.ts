@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HELD_EVENT_DUE_TIME } from "../../../src/models/events/messages/schedule-time.ts";
+import { INDEFINITE_DUE_TIME } from "../../../src/models/events/messages/schedule-time.ts";
 import type { WorkflowRun, WorkflowStep } from "../../api/schemas.ts";
 import { formatRelativeTime, isHeldDueTime, formatShortTime } from "../../text/times.ts";
 import { describeStepState } from "./run-state.ts";
@@ -21,10 +21,10 @@ test("describeStepState() says what a step waits for, unless its run has ended",
   assert.equal(describeStepState({ ...run, state: "cancelled" }, step, 0), "not finished");
 });
 
-test("times from the server's HELD_EVENT_DUE_TIME on are shown as held", () => {
+test("times from the server's INDEFINITE_DUE_TIME on are shown as held", () => {
   assert.deepEqual(
-    [formatShortTime(HELD_EVENT_DUE_TIME, 0), formatRelativeTime(HELD_EVENT_DUE_TIME + 1, 0)],
+    [formatShortTime(INDEFINITE_DUE_TIME, 0), formatRelativeTime(INDEFINITE_DUE_TIME + 1, 0)],
     ["held", "held"],
   );
-  assert.equal(isHeldDueTime(HELD_EVENT_DUE_TIME - 1), false);
+  assert.equal(isHeldDueTime(INDEFINITE_DUE_TIME - 1), false);
 });

@@ -12,7 +12,7 @@ import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { CronosError } from "../../base/errors.ts";
-import { natsDownloadUrl, versionRisk } from "../../cluster/broker-findings.ts";
+import { natsDownloadUrl, natsVersionWarning } from "../../cluster/broker-findings.ts";
 import { currentPlatform } from "../../ports/platform.ts";
 import { waitForShutdownSignal } from "../../server/shutdown-signal.ts";
 import { LocalBrokers, natsVersion } from "./local-brokers.ts";
@@ -42,7 +42,7 @@ export async function tryCluster(
 ): Promise<void> {
   const signalled = waitForShutdownSignal(["SIGINT", "SIGTERM", "SIGHUP"]);
   const broker = findBroker();
-  const risk = versionRisk(await natsVersion(broker));
+  const risk = natsVersionWarning(await natsVersion(broker));
   if (risk !== undefined) print(`${risk}. This version is enough to try the cluster.`);
   print("Starting three NATS servers and three nodes …");
   const brokers = await LocalBrokers.start(broker, { isDetached: true });

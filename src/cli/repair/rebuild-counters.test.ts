@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import type { Key } from "../../base/key.ts";
 import {
-  blocksPrefix,
-  countersKey,
+  partitionBlocksPrefix,
+  catalogCountersKey,
   groupKey,
-  jsonValue,
-  readJson,
+  encodeJsonRowValue,
+  decodeJsonRowValue,
   topicKey,
 } from "../../models/events/topics/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
@@ -23,22 +23,25 @@ import { rebuildCounters } from "./rebuild-counters.ts";
 test("rebuildCounters() returns ids above those of all existing and deleted objects", async () => {
   const { shard } = await openTestShard();
   const rows: readonly (readonly [Key, Uint8Array])[] = [
-    [topicKey("t"), jsonValue({ id: 3 })],
+    [topicKey("t"), encodeJsonRowValue({ id: 3 })],
     // This row's topic was deleted.
-    [`${blocksPrefix(8, 0)}\0\0\0\0\0\0`, Buffer.of(0)],
-    [groupKey(3, "g"), jsonValue({ id: 12 })],
+    [`${partitionBlocksPrefix(8, 0)}\0\0\0\0\0\0`, Buffer.of(0)],
+    [groupKey(3, "g"), encodeJsonRowValue({ id: 12 })],
     [childKey(ROOT_PARENT_ID, "shop"), encodeNamespace({ id: 2, isRemoved: false })],
     // This row's namespace was deleted.
     [new Keyspace(5).header("k"), Buffer.of(0)],
-    [databaseKey("s"), jsonValue({ id: 4, policies: [{ id: 6 }] })],
+    [databaseKey("s"), encodeJsonRowValue({ id: 4, policies: [{ id: 6 }] })],
   ];
   await shard.execute((tx) => {
     for (const [key, value] of rows) tx.put(key, value);
   });
   const rebuilt = (row: Key) => rebuildCounters(shard.tip, row) ?? Buffer.alloc(0);
-  assert.deepEqual(readJson(rebuilt(countersKey)), { nextTopicId: 1000008, nextGroupId: 1000012 });
+  assert.deepEqual(decodeJsonRowValue(rebuilt(catalogCountersKey)), {
+    nextTopicId: 1000008,
+    nextGroupId: 1000012,
+  });
   assert.equal(Buffer.from(rebuilt(nextIdKey)).readUInt32LE(), 1000005);
-  assert.deepEqual(readJson(rebuilt(seriesKey)), {
+  assert.deepEqual(decodeJsonRowValue(rebuilt(seriesKey)), {
     database: 1000004,
     policy: 1000006,
     measurement: 1000000,

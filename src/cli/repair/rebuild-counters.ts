@@ -5,12 +5,12 @@
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, keyU32, readKeyU32 } from "../../base/key.ts";
 import {
-  countersKey as eventsKey,
+  catalogCountersKey as eventsKey,
   groupsPrefix,
-  jsonValue,
+  encodeJsonRowValue,
   perTopicPrefixes,
   prefixEnd,
-  readJson,
+  decodeJsonRowValue,
   scopedTopicPrefix,
   topicPrefix,
 } from "../../models/events/topics/rows.ts";
@@ -29,8 +29,8 @@ const ID_MARGIN = 1_000_000;
 
 /** Returns a new value for `row`, or undefined if it is not a counter row. */
 export function rebuildCounters(view: ReadView, row: Key): Uint8Array | undefined {
-  if (row === eventsKey) return jsonValue(eventsCounters(view));
-  if (row === seriesKey) return jsonValue(seriesCounters(view));
+  if (row === eventsKey) return encodeJsonRowValue(eventsCounters(view));
+  if (row === seriesKey) return encodeJsonRowValue(seriesCounters(view));
   if (row !== nextIdKey) return undefined;
   const next = Buffer.alloc(4);
   next.writeUInt32LE(ID_MARGIN + newestNamespace(view));
@@ -55,7 +55,7 @@ function eventsCounters(view: ReadView): { nextTopicId: number; nextGroupId: num
 function seriesCounters(view: ReadView): CatalogCounters {
   const end = prefixEnd(databasePrefix);
   const policies = Array.from(view.range(databasePrefix, end), ([, value]) => {
-    return Math.max(0, ...readJson<DatabaseRow>(value).policies.map(({ id }) => id));
+    return Math.max(0, ...decodeJsonRowValue<DatabaseRow>(value).policies.map(({ id }) => id));
   });
   return {
     database: ID_MARGIN + highestIdInValues(view, databasePrefix),
@@ -92,7 +92,7 @@ function highestIdInKeys(view: ReadView, prefix: Key, at: number): number {
 function highestIdInValues(view: ReadView, prefix: Key): number {
   let greatest = 0;
   for (const [, value] of view.range(prefix, keyAfterPrefix(prefix))) {
-    greatest = Math.max(greatest, readJson<{ readonly id: number }>(value).id);
+    greatest = Math.max(greatest, decodeJsonRowValue<{ readonly id: number }>(value).id);
   }
   return greatest;
 }

@@ -20,7 +20,7 @@ import { isMovable } from "../../models/documents/placement-rules.ts";
 import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { findSettledDuplicates } from "../../sharding/documents/settled-duplicates.ts";
+import { findConfirmedDuplicateIds } from "../../sharding/documents/settled-duplicates.ts";
 import type { RepairParts } from "./repair-data.ts";
 import { withStoppedShard } from "./stopped-shard.ts";
 
@@ -68,9 +68,11 @@ class DuplicatesRepair {
   }
 
   async #setAllAside(): Promise<string[]> {
-    const extras = findSettledDuplicates((shard) => this.#shard(shard).tip).flatMap((duplicate) => {
-      return duplicate.shards.slice(1).map((shard) => ({ duplicate, shard }));
-    });
+    const extras = findConfirmedDuplicateIds((shard) => this.#shard(shard).tip).flatMap(
+      (duplicate) => {
+        return duplicate.shards.slice(1).map((shard) => ({ duplicate, shard }));
+      },
+    );
     const lines: string[] = [];
     for (let at = 0; at < extras.length; at += BATCH_DOCUMENTS) {
       const batch = extras.slice(at, at + BATCH_DOCUMENTS);

@@ -8,7 +8,7 @@
  * repaired last, so an interrupted repair can be run again.
  */
 import { CronosError } from "../../base/errors.ts";
-import { holdersOf } from "../../cluster/assignment.ts";
+import { nodesStoringShard } from "../../cluster/assignment.ts";
 import { shardNumbers, META_SHARD } from "../../cluster/slot-map.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import { listNonMetaShards, shardDirectory } from "../../engine/layout/directories.ts";
@@ -19,7 +19,7 @@ import {
   readShardIdentity,
   storedShardCount,
 } from "../../engine/layout/rows.ts";
-import { jsonValue } from "../../models/events/topics/rows.ts";
+import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { readShardPlan } from "../../sharding/placement/plan.ts";
@@ -62,7 +62,7 @@ async function refusePartial(dataDir: string, parts: RepairParts): Promise<void>
   const { plan, count } = await readStore(dataDir, parts, read);
   const present = await listNonMetaShards(parts.disk, dataDir);
   const missing = shardNumbers(count).flatMap((shard) => {
-    const holders = holdersOf(plan, shard);
+    const holders = nodesStoringShard(plan, shard);
     return holders && !present.includes(shard) ? [`shards/${shard} (${holders.join(", ")})`] : [];
   });
   if (missing.length === 0) return;
@@ -126,7 +126,7 @@ async function repairOtherShards(dataDir: string, parts: RepairParts): Promise<R
     }
     const amend = (tx: Transaction): void => {
       if (meta.database === undefined || readShardIdentity(tx) !== undefined) return;
-      tx.put(identityKey, jsonValue({ database: meta.database, shard }));
+      tx.put(identityKey, encodeJsonRowValue({ database: meta.database, shard }));
     };
     reports.push(await repairShard({ dataDir, shard, amend }, parts));
   }

@@ -6,14 +6,14 @@
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, readKeyU16, readKeyU32 } from "../../base/key.ts";
-import { firedRowEnd } from "../../models/events/topics/fired.ts";
+import { firedRowEndSequence } from "../../models/events/topics/fired.ts";
 import { decodePosition, encodePosition } from "../../models/events/topics/position.ts";
 import {
   firedKeySequence,
   firedLogPrefix,
   partitionKey,
   positionsPrefix,
-  readJson,
+  decodeJsonRowValue,
 } from "../../models/events/topics/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 
@@ -31,8 +31,9 @@ export function rewindGroups(tx: Transaction, lost: Key): void {
   const [last] = tx.range(fired, keyAfterPrefix(fired), { reverse: true, limit: 1 });
   if (last !== undefined && firedKeySequence(last[0]) > firedKeySequence(lost)) return;
   const checkpoint = tx.get(partitionKey(topicId, partition));
-  const counted = checkpoint === undefined ? 0 : readJson<{ fired: number }>(checkpoint).fired;
-  const end = last === undefined ? counted : firedRowEnd(last);
+  const counted =
+    checkpoint === undefined ? 0 : decodeJsonRowValue<{ fired: number }>(checkpoint).fired;
+  const end = last === undefined ? counted : firedRowEndSequence(last);
   const groups = positionsPrefix(topicId, 0).slice(0, 6);
   const positions = [...tx.range(groups, keyAfterPrefix(groups))];
   for (const [key, value] of positions) {

@@ -1,5 +1,5 @@
 /** Formats numbers and times in human-readable form. */
-import { HELD_EVENT_DUE_TIME } from "../../models/events/messages/schedule-time.ts";
+import { INDEFINITE_DUE_TIME } from "../../models/events/messages/schedule-time.ts";
 import { TIME_MAX } from "./parse-user-time.ts";
 import type { ShellTimeZone } from "./zone.ts";
 
@@ -52,7 +52,7 @@ export function humanDuration(ms: number): string {
  * clock.
  */
 export function isHeldDueTime(time: number): boolean {
-  return time >= HELD_EVENT_DUE_TIME;
+  return time >= INDEFINITE_DUE_TIME;
 }
 
 /** Formats a time relative to `now`, such as "in 2h" or "5m ago". */

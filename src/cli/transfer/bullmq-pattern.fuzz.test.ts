@@ -4,7 +4,7 @@ import { defaultRepeatStrategy } from "bullmq";
 import fc from "fast-check";
 import { rounds, testSeed } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { checkCronRule, nextInstant } from "../../models/events/schedules/cron.ts";
+import { checkCronRule, nextCronInstant } from "../../models/events/schedules/cron.ts";
 import { cronOfPattern } from "./bullmq-pattern.ts";
 
 const from = Date.UTC(2031, 0, 20);
@@ -48,7 +48,7 @@ test("cronOfPattern() produces the same run times as BullMQ 6", () => {
       const expected = nextInBullmq(pattern, after);
       fc.pre(expected !== undefined);
       checkCronRule(rule);
-      assert.equal(nextInstant(rule, after), expected);
+      assert.equal(nextCronInstant(rule, after), expected);
     }
   });
   fc.assert(property, { seed: testSeed, numRuns: rounds(60, 5_000) });

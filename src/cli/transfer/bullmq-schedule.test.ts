@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { previewInstants } from "../../models/events/schedules/cron.ts";
+import { previewCronInstants } from "../../models/events/schedules/cron.ts";
 import { repeatableToCronRule } from "./bullmq-schedule.ts";
 
 const next = Date.UTC(2100, 0, 1);
@@ -18,7 +18,7 @@ function minutesOf(repeat: object, isNextTaken = false): number[] {
     timeZone: "UTC",
   });
   assert.ok(typeof found === "object", String(found));
-  return previewInstants(found.rule, { count: 9, from: 0 }).map((at) => (at - next) / 60_000);
+  return previewCronInstants(found.rule, { count: 9, from: 0 }).map((at) => (at - next) / 60_000);
 }
 
 test("repeatableToCronRule() keeps the start and the remaining runs of a repeatable job", () => {

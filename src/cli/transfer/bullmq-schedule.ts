@@ -7,10 +7,10 @@ import { createHash } from "node:crypto";
 import { isCronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
-import { checkCronRule, nextInstant } from "../../models/events/schedules/cron.ts";
+import { checkCronRule, nextCronInstant } from "../../models/events/schedules/cron.ts";
 import type { CronRule } from "../../models/events/schedules/cron.ts";
 import { parseIntervalRule } from "../../models/events/schedules/interval-rule.ts";
-import { NAME_CHARACTERS_MAX } from "../../models/events/schedules/schedule.ts";
+import { SCHEDULE_NAME_CHARACTERS_MAX } from "../../models/events/schedules/schedule.ts";
 import { cronOfPattern } from "./bullmq-pattern.ts";
 import { pluralize } from "./pluralize.ts";
 
@@ -55,7 +55,7 @@ export function repeatOffsetMs(own: RedisHashFields, job: RedisHashFields | unde
 }
 
 export function scheduleName(key: string): string {
-  if (key.length <= NAME_CHARACTERS_MAX) return key;
+  if (key.length <= SCHEDULE_NAME_CHARACTERS_MAX) return key;
   return `${key.slice(0, 60)}-${createHash("sha256").update(key).digest("hex").slice(0, 32)}`;
 }
 
@@ -139,17 +139,17 @@ function lastRun(
     return imported.endAt - 1;
   }
   if (left <= 0) return next;
-  let last = nextInstant(rule, Math.max(after - 1, now)) ?? Infinity;
+  let last = nextCronInstant(rule, Math.max(after - 1, now)) ?? Infinity;
   const paceMs = parseIntervalRule(rule.cron);
   if (paceMs !== undefined) return last + (left - 1) * paceMs;
   for (let run = 1; last < Infinity && run < left; run++) {
-    last = nextInstant(rule, last) ?? Infinity;
+    last = nextCronInstant(rule, last) ?? Infinity;
   }
   return last;
 }
 
 function hasRunAt(rule: CronRule, time: number): boolean {
-  return nextInstant(rule, time - 1) === time;
+  return nextCronInstant(rule, time - 1) === time;
 }
 
 /**

@@ -10,7 +10,7 @@
  */
 import { keyAfterPrefix, keyU48, readKeyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
+import { encodeJsonRowValue, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -91,7 +91,7 @@ export class AuditLog {
     { limit, before = Infinity }: { readonly limit: number; readonly before?: number | undefined },
   ): Promise<readonly AuditRecord[]> {
     this.#cached ??= Array.from(this.#shard.tip.range(prefix, end), ([, value]) => {
-      return readJson<AuditRecord>(value);
+      return decodeJsonRowValue<AuditRecord>(value);
     });
     const found: AuditRecord[] = [];
     for (const change of this.#cached.toReversed()) {
@@ -105,7 +105,7 @@ export class AuditLog {
     const [last] = tx.range(prefix, end, { reverse: true, limit: 1 });
     const number = last === undefined ? 1 : readKeyU48(last[0], prefix.length) + 1;
     const change = { ...noted, number, time: this.#clock.now() };
-    const value = jsonValue(change);
+    const value = encodeJsonRowValue(change);
     // Reserved space is used so that operator actions are audited even on a full disk.
     tx.useReserve(value.length + 64);
     tx.put(prefix + keyU48(number), value);

@@ -13,7 +13,7 @@
 import { createHmac, hash } from "node:crypto";
 import { keyAfterPrefix, keyFromBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
+import { encodeJsonRowValue, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -81,7 +81,8 @@ export class Logins {
     const { shard, clock, passwordsOf } = this.#parts;
     const key = keyOf(token);
     const stored = this.#unstored.has(key) ? undefined : shard.tip.get(key);
-    const row = stored === undefined ? this.#unstored.get(key) : readJson<LoginRow>(stored);
+    const row =
+      stored === undefined ? this.#unstored.get(key) : decodeJsonRowValue<LoginRow>(stored);
     if (row === undefined || row.expiresAt <= clock.now()) return undefined;
     const { stamp, ...login } = row;
     const passwords = passwordsOf(row.user);
@@ -117,7 +118,7 @@ export class Logins {
   #all(): (readonly [Key, LoginRow])[] {
     const all = new Map<Key, LoginRow | undefined>();
     for (const [key, value] of this.#parts.shard.tip.range(loginPrefix, loginsEnd)) {
-      all.set(key, readJson<LoginRow>(value));
+      all.set(key, decodeJsonRowValue<LoginRow>(value));
     }
     return [...new Map([...all, ...this.#unstored])].flatMap(([key, row]) => {
       return row === undefined ? [] : [[key, row] as const];
@@ -136,7 +137,7 @@ export class Logins {
       tx.useReserve(RESERVE_BYTES);
       for (const [key, row] of changes) {
         if (row === undefined) tx.delete(key);
-        else tx.put(key, jsonValue(row));
+        else tx.put(key, encodeJsonRowValue(row));
       }
     };
     const store = async (): Promise<void> => shard.execute(write);

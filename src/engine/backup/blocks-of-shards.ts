@@ -9,7 +9,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
-import type { StorePieces } from "../../cluster/log-holds.ts";
+import type { StoreFileChunks } from "../../cluster/log-holds.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { shardDirectory } from "../layout/directories.ts";
@@ -56,7 +56,7 @@ export interface ShardLogs<Log> {
   hold(shard: number, after: number | undefined): Promise<Log>;
   release(log: Log): Promise<void> | void;
   /** Reads the store from another node. Returns undefined if it is in the local data directory. */
-  remoteStore?(log: Log): StorePieces | undefined;
+  remoteStore?(log: Log): StoreFileChunks | undefined;
   /**
    * Chooses where each shard's log ends in the backup, so that the shards are consistent and every
    * write acknowledged so far is included.

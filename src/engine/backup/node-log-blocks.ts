@@ -1,7 +1,7 @@
 /** Reads a cluster shard's log from the shared stream and yields it as backup blocks. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
-import type { HeldLog } from "../../cluster/log-holds.ts";
+import type { LogRetentionHandle } from "../../cluster/log-holds.ts";
 import { loadFencedRunsFromTail } from "../../log/jetstream/fenced-runs.ts";
 import type { FencedRuns } from "../../log/jetstream/fenced-runs.ts";
 import { readRecords } from "../../log/jetstream/read-records.ts";
@@ -33,7 +33,7 @@ export interface LogExtent {
 
 /** Polls the NATS servers until they report a log that includes the record `known`. */
 export async function readLogExtent(
-  { stream }: Pick<HeldLog, "stream">,
+  { stream }: Pick<LogRetentionHandle, "stream">,
   clock: Clock,
   known: number,
 ): Promise<LogExtent> {
@@ -63,7 +63,7 @@ export async function readLogExtent(
  * Yields the records in (`after`, `to`], followed by the end block. See BackupBlock for `needed`.
  */
 export async function* nodeLogBlocks(
-  { log, clock, extent }: { log: HeldLog; clock: Clock; extent: LogExtent },
+  { log, clock, extent }: { log: LogRetentionHandle; clock: Clock; extent: LogExtent },
   { after, needed, to }: { readonly after: number; readonly needed: number; readonly to: number },
 ): AsyncGenerator<BackupBlock, void> {
   const { runs, head, time } = extent;

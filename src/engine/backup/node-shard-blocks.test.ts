@@ -5,7 +5,7 @@ import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/s
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { epoch, logIndex, wallTimeMs } from "../../base/ids.ts";
-import type { HeldLog } from "../../cluster/log-holds.ts";
+import type { LogRetentionHandle } from "../../cluster/log-holds.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
 import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
 import type { Log } from "../../log/log.ts";
@@ -95,7 +95,7 @@ class World {
   async backup(since?: BackupEnd, more?: Partial<NodeBackupParts>): Promise<Buffer[]> {
     const clock = this.clock;
     const random = this.#random;
-    const hold = (shard: number): HeldLog => {
+    const hold = (shard: number): LogRetentionHandle => {
       const leader = must(this.leaders[shard]);
       const stream = leader.stream.connect({ clock, random, faults: this.faults });
       this.holds++;

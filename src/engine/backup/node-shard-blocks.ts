@@ -4,7 +4,7 @@
  * timestamp does not define a consistent cut; causal-cut.ts finds one instead.
  */
 import { must } from "../../base/assert.ts";
-import type { HeldLog } from "../../cluster/log-holds.ts";
+import type { LogRetentionHandle } from "../../cluster/log-holds.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { shardedBackupBlocks } from "./blocks-of-shards.ts";
@@ -25,19 +25,19 @@ export interface NodeShard {
    * Prevents trimming of the shard's log; see ClusterNode.holdLog(). A backup also calls this
    * repeatedly to learn the newest record.
    */
-  readonly holdLog: (after?: number) => Promise<HeldLog>;
+  readonly holdLog: (after?: number) => Promise<LogRetentionHandle>;
 }
 
 export interface NodeBackupParts extends BackupParts {
   /** Prevents trimming of the meta shard's log. See ClusterNode.holdLog(). */
-  readonly holdLog: (after?: number) => HeldLog;
+  readonly holdLog: (after?: number) => LogRetentionHandle;
   /** Returns all current shards except the meta shard. The list must be complete. */
   readonly further?: () => Promise<readonly NodeShard[]>;
 }
 
 interface Hold {
-  readonly held: HeldLog;
-  readonly again: () => Promise<HeldLog>;
+  readonly held: LogRetentionHandle;
+  readonly again: () => Promise<LogRetentionHandle>;
 }
 
 export async function* nodeShardBlocks(
@@ -48,7 +48,7 @@ export async function* nodeShardBlocks(
   const logs: ShardLogs<Hold> = {
     async hold(shard, after) {
       const { holdLog } = backup.further.find((each) => each.shard === shard) ?? parts;
-      const again = async (): Promise<HeldLog> => holdLog(after);
+      const again = async (): Promise<LogRetentionHandle> => holdLog(after);
       return { held: await again(), again };
     },
     release: ({ held }) => held.release(),
@@ -73,7 +73,7 @@ function numbersOf(shards: readonly NodeShard[]): number[] {
 }
 
 class StreamLog extends GrowingStreamLog {
-  readonly #held: HeldLog;
+  readonly #held: LogRetentionHandle;
   readonly #clock: Clock;
   readonly #after: number;
   readonly #needed: number;

@@ -6,7 +6,7 @@
  */
 import { systemErrorCode } from "../../base/any-realm.ts";
 import { missingFileError } from "../../base/missing-file-error.ts";
-import type { StorePiece, StorePieces } from "../../cluster/log-holds.ts";
+import type { StoreFileChunk, StoreFileChunks } from "../../cluster/log-holds.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";
 import { backupBlockBytes } from "./backup-blocks.ts";
@@ -14,13 +14,13 @@ import { backupBlockBytes } from "./backup-blocks.ts";
 /** The maximum number of times the manifest is reread because a merge replaced a run. */
 const MANIFESTS_MAX = 1000;
 
-export async function* storeFileBlocks(dataDir: string, disk: Disk): StorePieces {
+export async function* storeFileBlocks(dataDir: string, disk: Disk): StoreFileChunks {
   const tree = yield* treeBlocks(`${dataDir}/store`, disk);
   const runs = yield* runBlocks(`${dataDir}/store/runs`, disk);
   return { min: tree.min, max: Math.max(tree.max, runs) };
 }
 
-async function* treeBlocks(directory: string, disk: Disk): StorePieces {
+async function* treeBlocks(directory: string, disk: Disk): StoreFileChunks {
   if (!(await disk.exists(`${directory}/base.mdb`))) return { min: 0, max: 0 };
   // The module is loaded lazily, so that simulations do not need the native library.
   const { HeldLmdbFile } = await import("../../store/lmdb/held-lmdb-file.ts");
@@ -37,7 +37,7 @@ async function* treeBlocks(directory: string, disk: Disk): StorePieces {
 /**
  * Yields the run files and their manifest. Returns the index of the newest record flushed to them.
  */
-async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<StorePiece, number> {
+async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<StoreFileChunk, number> {
   const copied = new Set<string>();
   for (let time = 0; time < MANIFESTS_MAX; time++) {
     const list = await readRunList(disk, directory);
@@ -61,7 +61,7 @@ async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<StorePi
 }
 
 /** Yields one run file. Returns false if the file no longer exists. */
-async function* runFileBlocks(path: string, disk: Disk): AsyncGenerator<StorePiece, boolean> {
+async function* runFileBlocks(path: string, disk: Disk): AsyncGenerator<StoreFileChunk, boolean> {
   const file = await disk.open(path, { mode: "read" }).catch((error: unknown) => {
     if (systemErrorCode(error) === "ENOENT") return undefined;
     throw error;

@@ -8,8 +8,8 @@ import {
   watchedScopesKey,
 } from "../../models/documents/rows.ts";
 import {
-  blocksPrefix,
-  countersKey,
+  partitionBlocksPrefix,
+  catalogCountersKey,
   groupKey,
   leasesPrefix,
   topicKey,
@@ -46,8 +46,8 @@ const cases: readonly (readonly [row: string, name: string])[] = [
   [nextIdKey, "namespaces"],
   [topicKey("mail"), "topic mail"],
   [topicKey({ namespaceId: 7, name: "mail" }), "topic mail in namespace shop"],
-  [countersKey, "shared data of all topics"],
-  [`${blocksPrefix(3, 0)}\0\0\0\0\0\0`, "events of topic mail"],
+  [catalogCountersKey, "shared data of all topics"],
+  [`${partitionBlocksPrefix(3, 0)}\0\0\0\0\0\0`, "events of topic mail"],
   [groupKey(4, "g"), "a group of topic number 4"],
   [leasesPrefix(3, 1), "state of deliveries of topic mail"],
   [windowKey({ policyId: 1, startHour: 24 }), "time series"],

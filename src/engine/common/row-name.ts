@@ -15,7 +15,7 @@ import {
   scopedTopicPrefix,
   topicPrefix,
 } from "../../models/events/topics/rows.ts";
-import { topicRefName, namespaceOf } from "../../models/events/messages/topic-ref.ts";
+import { topicRefName, topicRefNamespaceId } from "../../models/events/messages/topic-ref.ts";
 import { LONG_NAME_BYTES, readExpiryKey, rowKinds } from "../../models/keys/rows.ts";
 import { catalogPrefix } from "../../models/series/catalog/catalog-rows.ts";
 import { blockPrefix, chunkPrefix, readWindowKey } from "../../models/series/catalog/rows.ts";
@@ -93,7 +93,7 @@ function eventsRowName(
 ): string {
   if (row.startsWith(topicPrefix) || row.startsWith(scopedTopicPrefix)) {
     const topic = readTopicKey(row);
-    return inNamespace(`topic ${topicRefName(topic)}`, namespaceOf(topic));
+    return inNamespace(`topic ${topicRefName(topic)}`, topicRefNamespaceId(topic));
   }
   if (!perTopicPrefixes.some((prefix) => row.startsWith(prefix)) || row.length < 6) {
     return "shared data of all topics";

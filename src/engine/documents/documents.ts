@@ -22,7 +22,7 @@ import type { VectorMatch } from "../../models/documents/vector/search-vectors.t
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { FinishHandlers } from "../../shard/cross-shard-hooks.ts";
+import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineStats } from "../common/metrics.ts";
 import { readShardIdentity } from "../layout/rows.ts";
@@ -168,7 +168,7 @@ export class Documents extends BucketDefinitions {
     this.#parts.use.changeSettings(settings);
   }
 
-  get finishers(): FinishHandlers {
+  get finishers(): PreparedCommitHandlers {
     return this.#parts.changes.finishers;
   }
 

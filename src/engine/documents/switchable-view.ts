@@ -6,11 +6,11 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import type { CheckedView, TrackedQuery } from "../../shard/transaction.ts";
+import type { ConflictCheckedView, TrackedQuery } from "../../shard/transaction.ts";
 import type { RangeOptions, ReadView, Row } from "../../store/base-tree.ts";
 
-export class SwitchableView implements CheckedView {
-  #target: CheckedView;
+export class SwitchableView implements ConflictCheckedView {
+  #target: ConflictCheckedView;
   readonly #open = new Set<SwitchableRange>();
   readonly #renew: () => ReadView | undefined;
 
@@ -50,7 +50,7 @@ export class SwitchableView implements CheckedView {
   }
 
   /** This method exists only while the target is a transaction. */
-  get forQuery(): CheckedView["forQuery"] {
+  get forQuery(): ConflictCheckedView["forQuery"] {
     return this.#target.forQuery && ((query) => this.#forQuery(query));
   }
 

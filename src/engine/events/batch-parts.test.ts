@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { splitEncodedBatch, splitEventBatch, joinReceipts } from "./batch-parts.ts";
+import { splitEncodedBatch, splitEventBatch, mergeBatchReceipts } from "./batch-parts.ts";
 
 const event = (id: string, size: number) => ({ topic: "t", id, at: 1, payload: "x".repeat(size) });
 
@@ -53,7 +53,7 @@ test("a batch of too many events is refused before any is stored", () => {
   assert.equal(splitEncodedBatch(empty.subarray(2)).parts.length, 20);
 });
 
-test("joinReceipts() reports positions relative to the whole batch", () => {
+test("mergeBatchReceipts() reports positions relative to the whole batch", () => {
   const none = { published: 0, duplicates: 1, firstOffset: -1, lastOffset: -1 };
   const error = { index: 1, code: "INVALID_ARGUMENT", message: "m" } as const;
   const positionOf = (part: number, index: number) => ([0, 3, 5][part] ?? 0) + index;
@@ -62,7 +62,7 @@ test("joinReceipts() reports positions relative to the whole batch", () => {
     { ...none, errors: [error], replaced: 0 },
     { published: 1, duplicates: 0, firstOffset: 1, lastOffset: 1, errors: [], replaced: 2 },
   ];
-  assert.deepEqual(joinReceipts(receipts, positionOf), {
+  assert.deepEqual(mergeBatchReceipts(receipts, positionOf), {
     published: 3,
     duplicates: 1,
     errors: [error, { ...error, index: 4 }],
@@ -70,5 +70,5 @@ test("joinReceipts() reports positions relative to the whole batch", () => {
     lastOffset: 9,
     replaced: 3,
   });
-  assert.equal(joinReceipts([{ ...none, errors: [] }], positionOf).firstOffset, -1);
+  assert.equal(mergeBatchReceipts([{ ...none, errors: [] }], positionOf).firstOffset, -1);
 });

@@ -8,7 +8,7 @@ import { BATCH_EVENTS_MAX } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
 import type { EncodedBatchReceipt } from "./encoded-events.ts";
 import type { AnyEventInput, BatchReceipt, PublishOptions } from "./events-api.ts";
-import { decodePublishOptions, OPTION_FIELD_MAX } from "./publish-options.ts";
+import { decodePublishOptions, PUBLISH_OPTION_FIELD_NUMBER_MAX } from "./publish-options.ts";
 
 /** A part ends when it reaches either limit, which corresponds to about 20 ms of work. */
 const PART_EVENTS = 5000;
@@ -41,7 +41,7 @@ export function splitEventBatch(
   return parts;
 }
 
-export interface SplitEncodedBatch {
+export interface EncodedBatchSplit {
   /** Each part is a valid PublishBatchRequest. */
   readonly parts: readonly Uint8Array[];
   /** The options of the whole request. */
@@ -52,7 +52,7 @@ export interface SplitEncodedBatch {
  * Splits an encoded PublishBatchRequest. Throws INVALID_ARGUMENT if it is malformed, and TOO_LARGE
  * if it has too many events.
  */
-export function splitEncodedBatch(batch: Uint8Array): SplitEncodedBatch {
+export function splitEncodedBatch(batch: Uint8Array): EncodedBatchSplit {
   const parts: Uint8Array[] = [];
   const reader = new FieldReader().over(batch, 0, batch.length);
   let options: Map<number, number> | undefined;
@@ -61,7 +61,7 @@ export function splitEncodedBatch(batch: Uint8Array): SplitEncodedBatch {
   let events = 0;
   while (reader.next()) {
     const { field, wireType, at } = reader;
-    const isOption = wireType === 0 && field <= OPTION_FIELD_MAX;
+    const isOption = wireType === 0 && field <= PUBLISH_OPTION_FIELD_NUMBER_MAX;
     if (isOption) (options ??= new Map()).set(field, reader.varint);
     if (field !== 1 || wireType !== 2) continue;
     checkBatchEventCount(++all);
@@ -78,7 +78,7 @@ export function splitEncodedBatch(batch: Uint8Array): SplitEncodedBatch {
  * Merges the receipts of a batch's parts. `positionOf` maps an index within a part to an index
  * within the batch.
  */
-export function joinReceipts(
+export function mergeBatchReceipts(
   receipts: readonly EncodedBatchReceipt[],
   positionOf: (part: number, index: number) => number,
 ): EncodedBatchReceipt {

@@ -7,31 +7,34 @@ import { invalidArgument } from "../../base/invalid-argument.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import { ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
 import type { BatchChild } from "../../models/events/results/batch-rows.ts";
-import { findBatch, readChildren } from "../../models/events/results/batch-rows.ts";
+import { findBatch, readBatchChildren } from "../../models/events/results/batch-rows.ts";
 import { PageByteBudget } from "../../models/events/topics/page-size.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { pageLimit, throwInvalidPageToken } from "../common/page.ts";
 import type { Page } from "./page.ts";
 import type { BatchChildrenQuery, BatchInfo } from "./results-api.ts";
-import type { TopicVisibility } from "./topic-admin.ts";
+import type { TopicVisibilityFilter } from "./topic-admin.ts";
 
 /** The approximate size of a child in a response, excluding its strings. */
 const CHILD_BYTES = 100;
 
-export interface BatchView {
+export interface BatchReadContext {
   readonly rows: ReadView;
   readonly namespaceId: number;
-  readonly isVisible: TopicVisibility | undefined;
+  readonly isVisible: TopicVisibilityFilter | undefined;
 }
 
-export function batchInfo(view: BatchView, id: string): BatchInfo | undefined {
+export function readBatchInfo(view: BatchReadContext, id: string): BatchInfo | undefined {
   const batch = visibleBatch(view, id);
   if (batch === undefined) return undefined;
   const { total, done, dead, cancelled, join } = batch;
   return { total, done, dead, cancelled, join: { topic: join.topic, id: join.id } };
 }
 
-export function batchChildren(view: BatchView, query: BatchChildrenQuery): Page<BatchChild> {
+export function readBatchChildrenPage(
+  view: BatchReadContext,
+  query: BatchChildrenQuery,
+): Page<BatchChild> {
   const { id, after = "0" } = query;
   const batch = visibleBatch(view, id);
   if (batch === undefined) throw unknownBatchError(id);
@@ -39,7 +42,7 @@ export function batchChildren(view: BatchView, query: BatchChildrenQuery): Page<
   const limit = pageLimit(query.limit);
   const room = new PageByteBudget();
   const items: BatchChild[] = [];
-  for (const child of readChildren(view.rows, batch, Number(after))) {
+  for (const child of readBatchChildren(view.rows, batch, Number(after))) {
     // Refuse the listing if the user may not read a child's topic. Silently omitting the child
     // would make the handler that combines the children's results compute a wrong total.
     if (view.isVisible?.(child.topic) === false) {
@@ -59,14 +62,14 @@ export function unknownBatchError(id: string): CronosError {
   return new CronosError("NOT_FOUND", `Batch ${id} does not exist, or has expired`);
 }
 
-function visibleBatch({ rows, namespaceId, isVisible }: BatchView, id: string) {
-  checkId("Batch id", id);
+function visibleBatch({ rows, namespaceId, isVisible }: BatchReadContext, id: string) {
+  checkIdFormat("Batch id", id);
   const batch = findBatch(rows, namespaceId, id);
   return batch && isVisible?.(batch.join.topic) !== false ? batch : undefined;
 }
 
 /** Throws INVALID_ARGUMENT unless `id` has the form of a valid event id. */
-export function checkId(field: string, id: string): void {
+export function checkIdFormat(field: string, id: string): void {
   if (typeof id !== "string" || id === "" || id.length > ID_CHARACTERS_MAX) {
     throw invalidArgument(field, id, `text of 1 to ${ID_CHARACTERS_MAX} characters`);
   }

@@ -7,7 +7,7 @@
 import { toCronosError } from "../../base/errors.ts";
 import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import type { Delivery, Member, Subscriber } from "../../models/events/groups/group.ts";
+import type { Delivery, GroupMember, Subscriber } from "../../models/events/groups/group.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 
 /** Tracks the running bindings. A binding's key changes whenever its definition does. */
@@ -50,7 +50,7 @@ export interface BindingMemberOptions {
  */
 export class BindingMember {
   readonly #options: BindingMemberOptions;
-  readonly #member: Promise<Member | void>;
+  readonly #member: Promise<GroupMember | void>;
 
   constructor(options: BindingMemberOptions, subscriber: Subscriber) {
     this.#options = options;

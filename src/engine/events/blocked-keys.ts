@@ -4,12 +4,16 @@
  */
 import { must } from "../../base/assert.ts";
 import { invalidField } from "../../base/invalid-argument.ts";
-import { blockingTag } from "../../models/events/groups/group-limits.ts";
+import { deadLetterBlockingTag } from "../../models/events/groups/group-limits.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { decodeFailedEvent } from "../../models/events/groups/retry.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
-import { tagOf } from "../../models/events/messages/tag-of.ts";
-import { blockersPrefix, deadLetterOfBlocker, prefixEnd } from "../../models/events/topics/rows.ts";
+import { readEventTag } from "../../models/events/messages/tag-of.ts";
+import {
+  blockersPrefix,
+  blockerKeyToDeadLetterKey,
+  prefixEnd,
+} from "../../models/events/topics/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 import type { Page } from "./page.ts";
@@ -18,7 +22,7 @@ const LIMIT_MAX = 10_000;
 /** A page ends once this many bytes of dead letters have been read. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
-export function blockedKeys(
+export function readBlockedKeysPage(
   tip: ReadView,
   group: Group,
   { limit = 100, after = "" }: BlockedKeysQuery,
@@ -28,19 +32,19 @@ export function blockedKeys(
   }
   if (!/^([0-9a-f]{16})?$/.test(after)) throw invalidField("after", after, "the next of a page");
   const items: BlockedKey[] = [];
-  const tag = Buffer.from(blockingTag(group.limits) ?? "");
+  const tag = Buffer.from(deadLetterBlockingTag(group.limits) ?? "");
   const prefix = blockersPrefix(group.topic.id, group.id);
   const start = prefix + Buffer.from(after, "hex").toString("latin1");
   let bytes = 0;
   for (const [blocker] of tip.range(start, prefixEnd(prefix))) {
-    const row = deadLetterOfBlocker(blocker);
+    const row = blockerKeyToDeadLetterKey(blocker);
     const waiting = group.order?.countBehind(row);
     if (waiting === undefined) continue;
     if (items.length === limit || bytes >= READ_BYTES_MAX) {
       return { items, next: Buffer.from(blocker.slice(prefix.length), "latin1").toString("hex") };
     }
     const { event } = decodeFailedEvent(must(tip.get(row), "Blocker has a dead letter"));
-    items.push({ key: tagOf(event, tag) ?? "", id: eventIdOf(event), waiting });
+    items.push({ key: readEventTag(event, tag) ?? "", id: eventIdOf(event), waiting });
     bytes += event.length;
   }
   return { items };

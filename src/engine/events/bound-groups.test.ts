@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSeriesEngine, measurementRows } from "../../../test/support/series-engine.ts";
-import type { ScopedEvents } from "./events-service.ts";
+import type { NamespaceEventsApi } from "./events-service.ts";
 
 const silent = { deliver: () => true, ended: () => {} };
 
-type Operation = readonly [what: string, run: (events: ScopedEvents) => Promise<unknown>];
+type Operation = readonly [what: string, run: (events: NamespaceEventsApi) => Promise<unknown>];
 
 const group = "binding:1:b";
 const joining: readonly Operation[] = [

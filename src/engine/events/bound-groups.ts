@@ -10,7 +10,7 @@
  * namespaces, use the groups "binding:documents:<name>", and follow the same rules.
  */
 import { CronosError } from "../../base/errors.ts";
-import { namespaceOf } from "../../models/events/messages/topic-ref.ts";
+import { topicRefNamespaceId } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 
 const form = /^binding:(\d+):(.+)$/s;
@@ -20,22 +20,22 @@ const documentsForm = /^binding:documents:(.+)$/s;
 export type SeriesBindingExists = (databaseId: number, name: string) => boolean;
 
 /** Checks whether a binding exists. */
-export interface KnownBindings {
+export interface BindingLookup {
   readonly isOfSeries: SeriesBindingExists;
   /** Returns true if a document binding with this name consumes a topic in the namespace. */
   readonly isOfDocuments: (namespaceId: number, name: string) => boolean;
 }
 
-export const noBindings: KnownBindings = {
+export const noBindings: BindingLookup = {
   isOfSeries: () => false,
   isOfDocuments: () => false,
 };
 
-export function bindingGroup(databaseId: number, name: string): string {
+export function seriesBindingGroupName(databaseId: number, name: string): string {
   return `binding:${databaseId}:${name}`;
 }
 
-export function documentBindingGroup(name: string): string {
+export function documentBindingGroupName(name: string): string {
   return `binding:documents:${name}`;
 }
 
@@ -54,10 +54,10 @@ const joinAdvice = "choose another name, or no group to see its events";
 export function checkGroupChangeable(
   group: string,
   topic: TopicRef,
-  bindings: KnownBindings,
+  bindings: BindingLookup,
 ): void {
   const [, bound] = documentsForm.exec(group) ?? [];
-  if (bound !== undefined && bindings.isOfDocuments(namespaceOf(topic), bound)) {
+  if (bound !== undefined && bindings.isOfDocuments(topicRefNamespaceId(topic), bound)) {
     throw denied(group, `${bound} of documents`, "deleting the binding ends it");
   }
   const [, databaseId, name] = form.exec(group) ?? [];

@@ -42,12 +42,13 @@ export class DeadLetterAdmin {
     const topic = this.#model.catalog.get(query.topic);
     const filter = this.#filter(topic, query);
     const limit = pageLimit(query.limit);
-    const after = query.after === undefined ? undefined : deadLetterKeyOfToken(query.after, topic);
+    const after =
+      query.after === undefined ? undefined : decodeDeadLetterPageToken(query.after, topic);
     const { letters, next } = readDeadLetters(this.#shard.current, filter, { after, limit });
     const names = new Map(this.#groups(topic).map(({ id, name }) => [id, name]));
     const items = letters.map((letter) => toDeadLetter(letter, names.get(letter.groupId) ?? ""));
     const room = new PageByteBudget();
-    const over = items.findIndex((item) => !room.take(deadLetterBytes(item)));
+    const over = items.findIndex((item) => !room.take(deadLetterResponseBytes(item)));
     const last = over < 0 ? next : letters[over - 1]?.key;
     if (last === undefined) return { items };
     const token = keyToBytes(last).toString("base64url");
@@ -120,13 +121,13 @@ function toDeadLetter(letter: StoredDeadLetter, group: string): DeadLetter {
 }
 
 /** Returns an upper bound on the dead letter's size in a response. */
-export function deadLetterBytes(letter: DeadLetter): number {
+export function deadLetterResponseBytes(letter: DeadLetter): number {
   const { group, lastError, stack = "" } = letter;
   const texts = Buffer.byteLength(group) + Buffer.byteLength(lastError) + Buffer.byteLength(stack);
   return eventResponseBytes(letter) + texts + LETTER_BYTES;
 }
 
-export function deadLetterKeyOfToken(token: string, topic: Topic): Key {
+export function decodeDeadLetterPageToken(token: string, topic: Topic): Key {
   const key = keyFromBytes(Buffer.from(token, "base64url"));
   if (!key.startsWith(deadLettersPrefix(topic.id))) throwInvalidPageToken(token);
   return key;

@@ -5,7 +5,7 @@
  * An event is a cronos_db.Event message. A delivered or replayed event is the published bytes
  * followed by the fields that the server sets; in protobuf, the last value of a scalar field wins.
  */
-import type { MovedMember } from "../../models/events/groups/group.ts";
+import type { MovedMemberState } from "../../models/events/groups/group.ts";
 import type { EventCounts } from "./event-counts.ts";
 import type {
   BatchReceipt,
@@ -51,7 +51,7 @@ export interface EncodedSubscriber {
   /**
    * Called when the topic moves to another shard. See Subscriber, which also describes dropped().
    */
-  moved?(member: MovedMember): void;
+  moved?(member: MovedMemberState): void;
   dropped?(delivery: EncodedDelivery): void;
   /**
    * Called when the consumer loses a delivery because it was cancelled, timed out, or was
@@ -97,7 +97,7 @@ export interface EncodedSubscription {
    * still acknowledge or reject them by id.
    */
   release(): Promise<void>;
-  /** Returns unstarted deliveries to the queue. See Dispatcher.requeueUnsent(). */
+  /** Returns unstarted deliveries to the queue. See DeliveryDispatcher.requeueUnsent(). */
   giveBack?(deliveryIds: readonly string[]): void;
   /**
    * Returns an id from which a new private subscription can resume after this delivery, or by
@@ -134,12 +134,12 @@ export interface EncodedSubscribeOptions extends SubscribeOptions {
    * The consumer's previous state, if its topic has moved to this shard. See SubscribeRequest,
    * which also describes `privateGroup`.
    */
-  readonly moved?: MovedMember | undefined;
+  readonly moved?: MovedMemberState | undefined;
   readonly privateGroup?: { readonly name: string; readonly id: number } | undefined;
 }
 
 /** The outcome of a delivery. */
-export type EncodedOutcome =
+export type EncodedDeliveryOutcome =
   | { readonly ok: true; readonly result?: string | undefined }
   | {
       readonly ok: false;
@@ -211,7 +211,7 @@ export interface EncodedEventsApi extends Partial<GuardedEventsApi> {
    * separate stream. Fails with NOT_FOUND if the id is unknown, or the event already has an outcome
    * or was rescheduled.
    */
-  settleEncoded(deliveryId: string, outcome: EncodedOutcome): Promise<number>;
+  settleEncoded(deliveryId: string, outcome: EncodedDeliveryOutcome): Promise<number>;
   /**
    * Extends a delivery's deadline to `ms` from now (default: the topic's ackTimeoutMs), and returns
    * the time granted. Rejects with NOT_FOUND if the delivery is no longer in progress.

@@ -1,35 +1,35 @@
 /** Connects a protocol's subscription to a group member of the events model. */
-import type { Member } from "../../models/events/groups/group.ts";
+import type { GroupMember } from "../../models/events/groups/group.ts";
 import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { EncodedSubscribeOptions, EncodedSubscription } from "./encoded-events.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import { noResponseErrors } from "../../models/events/groups/unanswered.ts";
-import { SentPosition, resumeTarget } from "./sent-position.ts";
-import { subscribeRequest } from "./subscribe-request.ts";
+import { ResumePositionTracker, resumeIdToSeekTarget } from "./sent-position.ts";
+import { toSubscribeRequest } from "./subscribe-request.ts";
 
 /** Validates the options and converts them for the model, resolving a resume id if there is one. */
-export function encodedSubscribeRequest(
+export function toEncodedSubscribeRequest(
   model: EventsModel,
   options: WithTopicRef<EncodedSubscribeOptions>,
   handlers: number,
 ): SubscribeRequest {
   const { heldIds, moved, privateGroup, resumeId } = options;
-  const request = subscribeRequest(options);
+  const request = toSubscribeRequest(options);
   const isResumed = request.group === undefined && resumeId !== undefined;
-  const from = isResumed ? resumeTarget(model, resumeId, request) : request.from;
+  const from = isResumed ? resumeIdToSeekTarget(model, resumeId, request) : request.from;
   const takesByPriority = options.takesByPriority === true;
   return { ...request, from, handlers, heldIds, moved, privateGroup, takesByPriority };
 }
 
 /** Returns the handle through which a protocol controls a member that has just joined. */
-export function encodedSubscription(
+export function createEncodedSubscription(
   model: EventsModel,
-  member: Member,
+  member: GroupMember,
   warning: string | undefined,
 ): EncodedSubscription {
   const { consumers, responses, dispatcher } = model;
-  const sent = member.group.ephemeral ? new SentPosition(model, member) : undefined;
+  const sent = member.group.ephemeral ? new ResumePositionTracker(model, member) : undefined;
   return {
     subscriptionId: member.id,
     heldIds: Array.from(member.deliveries, ({ deliveryId }) => deliveryId),

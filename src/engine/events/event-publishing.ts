@@ -4,13 +4,13 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { awaitAllWrites } from "../../base/outcome.ts";
-import { eventError } from "../../models/events/messages/event-error.ts";
+import { eventErrorNumber } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import type { DuplicateIdPolicy, PublishOutcome } from "../../models/events/publish/publish.ts";
-import { scheduleTime, withScheduleTime } from "../../models/events/messages/schedule-time.ts";
+import { readScheduleTime, withScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { addTrace } from "../../models/events/messages/trace-meta.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { activeTrace } from "../../ports/trace-context.ts";
@@ -23,7 +23,7 @@ import type {
   EncodedPublishOptions,
   TracedOptions,
 } from "./encoded-events.ts";
-import { splitEncodedBatch, splitEventBatch, joinReceipts } from "./batch-parts.ts";
+import { splitEncodedBatch, splitEventBatch, mergeBatchReceipts } from "./batch-parts.ts";
 import type {
   AnyEventInput,
   BatchError,
@@ -32,8 +32,8 @@ import type {
   PublishReceipt,
 } from "./events-api.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { checkPublishOptions, isReplacing } from "./publish-options.ts";
-import { receiptOf, receiptsOf } from "./publish-receipt.ts";
+import { checkPublishOptions, hasReplaceOption } from "./publish-options.ts";
+import { buildPublishReceipt, buildIndexedReceipts } from "./publish-receipt.ts";
 
 const noErrors: BatchReceipt["errors"] = [];
 
@@ -44,7 +44,7 @@ interface Published {
   readonly replaced?: ChangeCounts;
 }
 
-export interface EventPublishingOptions {
+export interface EventPublishServiceOptions {
   readonly shard: Shard;
   readonly model: EventsModel;
   readonly metrics: EngineMetrics;
@@ -70,13 +70,13 @@ interface Target {
   readonly unindexed: readonly EventLocation[];
 }
 
-export class EventPublishing {
+export class EventPublishService {
   readonly #shard: Shard;
   readonly #model: EventsModel;
   readonly #metrics: EngineMetrics;
   readonly #clock: Clock;
 
-  constructor(options: EventPublishingOptions) {
+  constructor(options: EventPublishServiceOptions) {
     this.#shard = options.shard;
     this.#model = options.model;
     this.#metrics = options.metrics;
@@ -162,7 +162,7 @@ export class EventPublishing {
     }
     const [only] = receipts;
     if (only !== undefined && receipts.length === 1) return only;
-    return joinReceipts(
+    return mergeBatchReceipts(
       await awaitAllWrites(receipts),
       (part, index) => (starts[part] ?? 0) + index,
     );
@@ -180,14 +180,14 @@ export class EventPublishing {
     const { list } = this.#model;
     source.fill(list);
     const namespaceId = source.namespaceId();
-    if (list.error[0] !== eventError.none) {
+    if (list.error[0] !== eventErrorNumber.none) {
       this.#metrics.count("eventsRejected");
       throw list.refusal(0, event);
     }
     let target: Target = { namespaceId, unindexed: [] };
-    if (isReplacing(options.replace)) target = await this.#replacing(source, namespaceId);
+    if (hasReplaceOption(options.replace)) target = await this.#replacing(source, namespaceId);
     const published = this.#run((tx) => publishList(tx, this.#model, { options, ...target }));
-    const receipt = receiptOf(list, published.outcome, published.replaced);
+    const receipt = buildPublishReceipt(list, published.outcome, published.replaced);
     await this.#shard.tipDurable();
     return receipt;
   }
@@ -203,7 +203,7 @@ export class EventPublishing {
     const wanted = options ?? { allowDuplicate: list.allowDuplicate, replace: list.replace };
     checkPublishOptions(wanted);
     let target: Target = { namespaceId, unindexed: [] };
-    if (isReplacing(wanted.replace)) target = await this.#replacing(source, namespaceId);
+    if (hasReplaceOption(wanted.replace)) target = await this.#replacing(source, namespaceId);
     const { outcome, replaced } = this.#run((tx) => {
       return publishList(tx, this.#model, { options: wanted, ...target });
     });
@@ -214,7 +214,7 @@ export class EventPublishing {
       firstOffset: outcome.firstOffset,
       lastOffset: outcome.lastOffset,
       ...(replaced === undefined ? {} : { replaced: replaced.changed }),
-      ...(options?.withReceipts === true ? { receipts: receiptsOf(list, outcome) } : {}),
+      ...(options?.withReceipts === true ? { receipts: buildIndexedReceipts(list, outcome) } : {}),
     };
     await this.#shard.tipDurable();
     return receipt;
@@ -243,7 +243,7 @@ export class EventPublishing {
 
 function delayed(event: Uint8Array, delayMs: number, now: number): Uint8Array {
   checkDelay("delay_ms", delayMs);
-  if (scheduleTime(event, 0, event.length) === 0) return withScheduleTime(event, now + delayMs);
+  if (readScheduleTime(event, 0, event.length) === 0) return withScheduleTime(event, now + delayMs);
   throw new CronosError("INVALID_ARGUMENT", "delay_ms excludes schedule_ts: got both");
 }
 
@@ -257,7 +257,7 @@ export function publishInTransaction(
   // with replace.
   checkPublishOptions({ ...how.options, allowDuplicate: false });
   const { outcome, replaced } = publishList(tx, model, { ...how, unindexed: [] });
-  return receiptOf(model.list, outcome, replaced);
+  return buildPublishReceipt(model.list, outcome, replaced);
 }
 
 function publishList(
@@ -268,7 +268,7 @@ function publishList(
   const { list } = model;
   const trace = options.trace ?? activeTrace();
   if (trace !== undefined) addTrace(list, trace);
-  if (isReplacing(options.replace)) {
+  if (hasReplaceOption(options.replace)) {
     return model.publishReplacing(tx, { list, namespaceId, unindexed, debounce: options });
   }
   return { outcome: model.publish(tx, list, { namespaceId, knownIds: knownIdsOf(options) }) };
@@ -281,7 +281,7 @@ function knownIdsOf({ allowDuplicate = false }: PublishOptions): DuplicateIdPoli
 function listErrors(list: EventList, events: readonly AnyEventInput[]): BatchReceipt["errors"] {
   const errors: BatchError[] = [];
   for (let index = 0; index < list.count; index++) {
-    if (list.error[index] === eventError.none) continue;
+    if (list.error[index] === eventErrorNumber.none) continue;
     const { code, message } = list.describe(index, events[index]);
     errors.push({ index, code, message });
   }

@@ -2,14 +2,14 @@
 import { CronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
-import { eventError, eventErrorMessage } from "../../models/events/messages/event-error.ts";
+import { eventErrorNumber, eventErrorMessage } from "../../models/events/messages/event-error.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
 import { findBlock } from "../../models/events/topics/lookup.ts";
 import type { EventChange } from "../../models/events/changes/pending-changes.ts";
 import { listPending } from "../../models/events/changes/pending-list.ts";
 import { positionBefore } from "../../models/events/changes/pending-merge.ts";
-import type { TimePosition } from "../../models/events/changes/pending-merge.ts";
+import type { DueOrderPosition } from "../../models/events/changes/pending-merge.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
@@ -52,12 +52,12 @@ export class EventQueries {
   async cancel(selector: WithTopicRef<EventSelector>): Promise<ChangedEvents> {
     const counts = await this.#model.changes.changeAll(selector, { kind: "cancel" });
     if (counts.changed > 0) this.#metrics.count("eventsCancelled", counts.changed);
-    return changedEvents(counts);
+    return toChangedEvents(counts);
   }
 
   async reschedule(selector: WithTopicRef<EventSelector>, at: number): Promise<ChangedEvents> {
-    const change = rescheduleTo(at, this.#clock.now());
-    return changedEvents(await this.#model.changes.changeAll(selector, change));
+    const change = createRescheduleChange(at, this.#clock.now());
+    return toChangedEvents(await this.#model.changes.changeAll(selector, change));
   }
 
   async stateOf(topic: TopicRef, id: string): Promise<EventState | undefined> {
@@ -94,12 +94,12 @@ export class EventQueries {
       limit: pageLimit(query.limit),
     });
     if (page.next === undefined) return { items: page.items };
-    return { items: page.items, next: encodePendingToken(page.next) };
+    return { items: page.items, next: encodePendingPageToken(page.next) };
   }
 }
 
 /** Copies the model's counts into a plain result object. */
-export function changedEvents(counts: ChangeCounts): ChangedEvents {
+export function toChangedEvents(counts: ChangeCounts): ChangedEvents {
   const { changed, pending, ready, retrying, running, finished, unknown } = counts;
   return { changed, pending, ready, retrying, running, finished, unknown };
 }
@@ -108,7 +108,7 @@ export function changedEvents(counts: ChangeCounts): ChangedEvents {
  * Builds the change that reschedules events to `at`. Throws INVALID_ARGUMENT if `at` is not a valid
  * due time. Both times are Unix ms.
  */
-export function rescheduleTo(at: number, now: number): EventChange {
+export function createRescheduleChange(at: number, now: number): EventChange {
   rejectTimeInSeconds("Reschedule time", at, now);
   if (!Number.isInteger(at) || at <= 0) {
     throw new CronosError(
@@ -117,7 +117,7 @@ export function rescheduleTo(at: number, now: number): EventChange {
     );
   }
   if (at > keyU48Max) {
-    throw new CronosError("INVALID_ARGUMENT", eventErrorMessage(eventError.atTooFar));
+    throw new CronosError("INVALID_ARGUMENT", eventErrorMessage(eventErrorNumber.atTooFar));
   }
   return { kind: "reschedule", at };
 }
@@ -131,7 +131,7 @@ function checkTime(name: string, time: number, now: number): void {
   );
 }
 
-export function encodePendingToken({ due, partition, offset }: TimePosition): string {
+export function encodePendingPageToken({ due, partition, offset }: DueOrderPosition): string {
   const bytes = Buffer.alloc(TOKEN_BYTES);
   bytes.writeUIntBE(due, 0, 6);
   bytes.writeUInt16BE(partition, 6);
@@ -139,7 +139,7 @@ export function encodePendingToken({ due, partition, offset }: TimePosition): st
   return bytes.toString("base64url");
 }
 
-function decodePendingToken(token: string): TimePosition {
+function decodePendingToken(token: string): DueOrderPosition {
   const bytes = Buffer.from(String(token), "base64url");
   if (bytes.length !== TOKEN_BYTES || bytes.toString("base64url") !== token)
     throwInvalidPageToken(token);

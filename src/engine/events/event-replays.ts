@@ -3,7 +3,7 @@ import { CronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { ReplayRange } from "../../models/events/replay/replay-range.ts";
-import type { ReplaySource } from "../../models/events/replay/replay.ts";
+import type { ReplayDependencies } from "../../models/events/replay/replay.ts";
 import { Replay } from "../../models/events/replay/replay.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
@@ -21,7 +21,7 @@ export interface EventReplaysOptions {
 
 export class EventReplays {
   readonly #model: EventsModel;
-  readonly #source: ReplaySource;
+  readonly #source: ReplayDependencies;
   /** The replays whose consumers are waiting for the next event. */
   readonly #waiting = new Set<Replay>();
 

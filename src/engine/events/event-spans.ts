@@ -14,7 +14,7 @@ import { inSpan, isTracing } from "../../ports/tracing.ts";
 import type { AnyEventInput, EventDelivery } from "./events-api.ts";
 
 /** Runs a publish in a producer span, except on a server, where the request already has a span. */
-export function inSendSpan<T>(
+export function runInPublishSpan<T>(
   given: AnyEventInput | readonly AnyEventInput[],
   publish: () => Promise<T>,
 ): Promise<T> {
@@ -29,7 +29,7 @@ export function inSendSpan<T>(
 }
 
 /** Runs a handler in a span, which continues the trace of the event's publish if it has one. */
-export function inProcessSpan(
+export function runInHandlerSpan(
   event: EventDelivery,
   group: string,
   handle: () => unknown,

@@ -4,11 +4,11 @@ import { EngineFixture, waitForIdle } from "../../../test/support/engine-fixture
 import { hasCode } from "../../../test/support/test-shard.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { EncodedDelivery } from "./encoded-events.ts";
-import type { EncodedPoll, TakeOptions } from "./event-take.ts";
+import type { EncodedPoll, EventPollOptions } from "./event-take.ts";
 
 const forEver = Number.POSITIVE_INFINITY;
 
-function ask(db: EngineFixture, options: Partial<TakeOptions> = {}): EncodedPoll {
+function ask(db: EngineFixture, options: Partial<EventPollOptions> = {}): EncodedPoll {
   return db.events.takeEncoded({ topic: "t", group: "g", count: 1, waitMs: 0, ...options });
 }
 
@@ -19,7 +19,7 @@ function shown(deliveries: readonly EncodedDelivery[]): string {
     .join(" ");
 }
 
-async function take(db: EngineFixture, options: Partial<TakeOptions> = {}): Promise<string> {
+async function take(db: EngineFixture, options: Partial<EventPollOptions> = {}): Promise<string> {
   return shown(await ask(db, options).taken);
 }
 

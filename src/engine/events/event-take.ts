@@ -12,23 +12,23 @@
 import { CronosError } from "../../base/errors.ts";
 import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import type { Delivery, Member, Subscriber } from "../../models/events/groups/group.ts";
+import type { Delivery, GroupMember, Subscriber } from "../../models/events/groups/group.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { EncodedDelivery } from "./encoded-events.ts";
 
 /** The maximum number of events per request. */
-export const TAKE_COUNT_MAX = 1000;
+export const POLL_EVENTS_MAX = 1000;
 /** A response stops collecting events once it reaches this size. */
-export const TAKE_BYTES = 4 * 1024 * 1024;
+export const POLL_BYTES_MAX = 4 * 1024 * 1024;
 /**
  * The maximum number of ticks that a non-blocking request waits for a busy group to find events.
  */
 const TICKS_MAX = 100;
 
-export interface TakeOptions {
+export interface EventPollOptions {
   readonly topic: string;
   readonly group: string;
-  /** The maximum number of events, from 1 to TAKE_COUNT_MAX. */
+  /** The maximum number of events, from 1 to POLL_EVENTS_MAX. */
   readonly count: number;
   /** How long to wait for the first event. 0 does not wait, and Infinity waits forever. */
   readonly waitMs: number;
@@ -36,7 +36,7 @@ export interface TakeOptions {
 
 /** The polling interface for request-response protocols. */
 export interface EventPollingApi {
-  takeEncoded(options: TakeOptions): EncodedPoll;
+  takeEncoded(options: EventPollOptions): EncodedPoll;
 }
 
 export interface EncodedPoll {
@@ -57,7 +57,7 @@ export class EventPoll implements EncodedPoll, Subscriber {
   readonly #clock: Clock;
   readonly #count: number;
   readonly #settle: (outcome: readonly Delivery[] | CronosError) => void;
-  #member: Member | undefined;
+  #member: GroupMember | undefined;
   #deliveries: Delivery[] = [];
   #bytes = 0;
   #isCheckScheduled = false;
@@ -105,7 +105,7 @@ export class EventPoll implements EncodedPoll, Subscriber {
     this.#deliveries.push(delivery);
     for (const { bytes } of delivery.events) this.#bytes += bytes.length;
     this.#scheduleCheck();
-    return this.#bytes < TAKE_BYTES;
+    return this.#bytes < POLL_BYTES_MAX;
   }
 
   revoked(delivery: Delivery): void {
@@ -124,13 +124,13 @@ export class EventPoll implements EncodedPoll, Subscriber {
     this.#end(this.#deliveries);
   }
 
-  #joined(member: Member): void {
+  #joined(member: GroupMember): void {
     this.#member = member;
     if (this.#isOver) this.#leave();
     else this.#ask(member);
   }
 
-  #ask(member: Member): void {
+  #ask(member: GroupMember): void {
     member.want(this.#count);
     this.#model.dispatcher.requestPump(member.group);
     if (this.#isTimeOver) this.#scheduleCheck();
@@ -155,7 +155,7 @@ export class EventPoll implements EncodedPoll, Subscriber {
     });
   }
 
-  #check(member: Member): void {
+  #check(member: GroupMember): void {
     // Keep polling while assigned events wait for their starts to be stored, because they already
     // count against the rate limit. deliver() or dropped() will be called for them.
     if (member.heldBackEvents > 0) return;
@@ -163,7 +163,7 @@ export class EventPoll implements EncodedPoll, Subscriber {
     const isGrowing = length > this.#seen;
     this.#seen = length;
     if (length > 0) {
-      if (isGrowing && length < this.#count && this.#bytes < TAKE_BYTES) this.#scheduleCheck();
+      if (isGrowing && length < this.#count && this.#bytes < POLL_BYTES_MAX) this.#scheduleCheck();
       else this.#end(this.#deliveries);
       return;
     }

@@ -3,11 +3,11 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { ResultsService } from "./results-service.ts";
-import type { KnownBindings } from "./bound-groups.ts";
+import type { BindingLookup } from "./bound-groups.ts";
 import { DeadLetterAdmin } from "./dead-letter-admin.ts";
-import type { FireLag } from "./fire-lag.ts";
+import type { DeliveryLagStats } from "./fire-lag.ts";
 import { GroupAdmin } from "./group-admin.ts";
-import { EventPublishing } from "./event-publishing.ts";
+import { EventPublishService } from "./event-publishing.ts";
 import { EventQueries } from "./event-queries.ts";
 import { EventReplays } from "./event-replays.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
@@ -20,20 +20,20 @@ export interface EventsServiceOptions {
   readonly model: EventsModel;
   readonly metrics: EngineMetrics;
   readonly clock: Clock;
-  readonly fireLag: FireLag;
+  readonly fireLag: DeliveryLagStats;
   readonly warn: (message: string) => void;
   /** Returns a namespace's full name, or undefined if it has been removed. */
   readonly namespaceName: (id: number) => string | undefined;
   /** Checks whether a binding exists. If omitted, there are no bindings. */
-  readonly bindings?: KnownBindings;
+  readonly bindings?: BindingLookup;
 }
 
-export class EventsParts {
+export class SharedEventServices {
   readonly schedules: SchedulesService;
   readonly topics: TopicAdmin;
   readonly groups: GroupAdmin;
   readonly deadLetters: DeadLetterAdmin;
-  readonly publishing: EventPublishing;
+  readonly publishing: EventPublishService;
   readonly queries: EventQueries;
   readonly replays: EventReplays;
   readonly results: ResultsService;
@@ -48,7 +48,7 @@ export class EventsParts {
     this.topics = new TopicAdmin(options);
     this.groups = new GroupAdmin(options);
     this.deadLetters = new DeadLetterAdmin(options);
-    this.publishing = new EventPublishing(options);
+    this.publishing = new EventPublishService(options);
     this.queries = new EventQueries(options);
     this.replays = new EventReplays(options);
     this.results = new ResultsService(options);

@@ -1,28 +1,32 @@
 /**
  * Events inside a transaction: the operations of `tx.events` in db.transact().
  */
-import { eventError } from "../../models/events/messages/event-error.ts";
+import { eventErrorNumber } from "../../models/events/messages/event-error.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { WithTopicRef, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { checkBatchEventCount } from "./batch-parts.ts";
-import { checkId } from "./batch-queries.ts";
+import { checkIdFormat } from "./batch-queries.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { DeliveryRef, EventsScope } from "./events-scope-api.ts";
 import { publishInTransaction } from "./event-publishing.ts";
-import { changedEvents, rescheduleTo } from "./event-queries.ts";
+import { toChangedEvents, createRescheduleChange } from "./event-queries.ts";
 import type { ChangedEvents, AnyEventInput, EventSelector } from "./events-api.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 
 /** Returns the event operations bound to a running transaction. */
-export function eventsScope(model: EventsModel, tx: Transaction, namespaceId: number): EventsScope {
+export function createEventsScope(
+  model: EventsModel,
+  tx: Transaction,
+  namespaceId: number,
+): EventsScope {
   return scopeOf(model, tx, { namespaceId, check: (ref) => model.catalog.findWhole(ref) });
 }
 
-/** Like eventsScope(), for changes that were routed to this shard's partitions of a topic. */
-export function routedEventsScope(
+/** Like createEventsScope(), for changes that were routed to this shard's partitions of a topic. */
+export function createRoutedEventsScope(
   model: EventsModel,
   tx: Transaction,
   namespaceId: number,
@@ -48,22 +52,22 @@ function scopeOf(
   };
   const cancelEvents = (selector: EventSelector): ChangedEvents => {
     const change = { kind: "cancel" } as const;
-    return tx.savepoint(() => changedEvents(model.changes.change(tx, within(selector), change)));
+    return tx.savepoint(() => toChangedEvents(model.changes.change(tx, within(selector), change)));
   };
   const rescheduleEvents = (selector: EventSelector, at: number): ChangedEvents => {
-    const change = rescheduleTo(at, tx.now);
-    return tx.savepoint(() => changedEvents(model.changes.change(tx, within(selector), change)));
+    const change = createRescheduleChange(at, tx.now);
+    return tx.savepoint(() => toChangedEvents(model.changes.change(tx, within(selector), change)));
   };
   return {
     publish: (event, options = {}) => {
-      checkEvent(model, event, tx.now);
+      encodeAndCheckEvent(model, event, tx.now);
       check(topicRef(namespaceId, event.topic));
       return tx.savepoint(() => publishInTransaction(tx, model, { options, namespaceId }));
     },
     startBatch: ({ id, children, join, onFailure }) => {
-      checkId("Batch id", id);
+      checkIdFormat("Batch id", id);
       checkBatchEventCount(children.length);
-      checkEvent(model, join, tx.now);
+      encodeAndCheckEvent(model, join, tx.now);
       const batch = { namespaceId, id, children, join, cancelsRest: onFailure === "cancel-rest" };
       return tx.savepoint(() => model.results.batches.start(tx, batch));
     },
@@ -84,8 +88,8 @@ function scopeOf(
  * Encodes the event into the model's list. Throws INVALID_ARGUMENT or TOO_LARGE if it cannot be
  * published. `now` is Unix ms.
  */
-export function checkEvent(model: EventsModel, event: AnyEventInput, now: number): void {
+export function encodeAndCheckEvent(model: EventsModel, event: AnyEventInput, now: number): void {
   const { list } = model;
   list.encodeAll([event], now);
-  if (list.error[0] !== eventError.none) throw list.refusal(0, event);
+  if (list.error[0] !== eventErrorNumber.none) throw list.refusal(0, event);
 }

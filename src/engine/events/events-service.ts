@@ -7,8 +7,8 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import type { FailurePolicy, Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { BatchView } from "./batch-queries.ts";
-import { batchChildren, batchInfo } from "./batch-queries.ts";
+import type { BatchReadContext } from "./batch-queries.ts";
+import { readBatchChildrenPage, readBatchInfo } from "./batch-queries.ts";
 import type {
   DeliveryTopic,
   EncodedBatchOptions,
@@ -16,7 +16,7 @@ import type {
   EncodedEvent,
   EncodedEventsApi,
   EncodedPublishOptions,
-  EncodedOutcome,
+  EncodedDeliveryOutcome,
   EncodedSubscribeOptions,
   EncodedSubscriber,
   EncodedSubscription,
@@ -61,28 +61,32 @@ import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { WithTopicRef, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { checkDelay } from "./check-delay.ts";
-import { EventPoll, emptyPoll, TAKE_COUNT_MAX } from "./event-take.ts";
-import type { EncodedPoll, EventPollingApi, TakeOptions } from "./event-take.ts";
-import { inSendSpan } from "./event-spans.ts";
-import { checkRange, CREDITS_MAX, subscribeRequest } from "./subscribe-request.ts";
+import { EventPoll, emptyPoll, POLL_EVENTS_MAX } from "./event-take.ts";
+import type { EncodedPoll, EventPollingApi, EventPollOptions } from "./event-take.ts";
+import { runInPublishSpan } from "./event-spans.ts";
+import {
+  checkPositiveIntegerUpTo,
+  SUBSCRIPTION_CREDITS_MAX,
+  toSubscribeRequest,
+} from "./subscribe-request.ts";
 import type { LocalSubscription } from "./subscription.ts";
-import type { TopicVisibility } from "./topic-admin.ts";
+import type { TopicVisibilityFilter } from "./topic-admin.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
-import { encodedSubscribeRequest, encodedSubscription } from "./encoded-subscription.ts";
-import { EventsParts } from "./events-parts.ts";
+import { toEncodedSubscribeRequest, createEncodedSubscription } from "./encoded-subscription.ts";
+import { SharedEventServices } from "./events-parts.ts";
 import type { EventsServiceOptions } from "./events-parts.ts";
 
 /** The namespace and the visible topics that an events service is restricted to. */
 export interface EventsServiceScope {
-  readonly parts: EventsParts;
+  readonly parts: SharedEventServices;
   readonly namespaceId: () => number;
-  readonly isVisible?: TopicVisibility | undefined;
+  readonly isVisible?: TopicVisibilityFilter | undefined;
 }
 
 /**
  * The event operations of a namespace, either on this shard or across all shards (sharding/topics).
  */
-export interface ScopedEvents
+export interface NamespaceEventsApi
   extends
     EventsApi,
     Omit<EncodedEventsApi, keyof GuardedEventsApi>,
@@ -90,21 +94,21 @@ export interface ScopedEvents
     GuardedEventsApi {
   readonly scope: EventsServiceScope;
   /** Returns the service for another namespace. `namespaceId` runs on every call and may throw. */
-  inNamespace(namespaceId: () => number): ScopedEvents;
-  withTopics(isVisible: TopicVisibility): ScopedEvents;
+  inNamespace(namespaceId: () => number): NamespaceEventsApi;
+  withTopics(isVisible: TopicVisibilityFilter): NamespaceEventsApi;
   /** Returns this shard's statistics across all namespaces. */
   counts(): EventCounts;
 }
 
 /** The event operations of one namespace on the local shard. */
-export class EventsService implements ScopedEvents {
+export class EventsService implements NamespaceEventsApi {
   readonly scope: EventsServiceScope;
   readonly #model: EventsModel;
   readonly #clock: Clock;
-  readonly #parts: EventsParts;
+  readonly #parts: SharedEventServices;
   readonly #namespaceId: () => number;
   /** Filters the topics that the user may see. If undefined, all topics are visible. */
-  readonly #isVisible: TopicVisibility | undefined;
+  readonly #isVisible: TopicVisibilityFilter | undefined;
 
   private constructor(scope: EventsServiceScope) {
     const { parts, namespaceId, isVisible } = scope;
@@ -123,7 +127,7 @@ export class EventsService implements ScopedEvents {
   /** Creates the shared state and returns the service for the namespace "global". */
   static start(options: EventsServiceOptions): EventsService {
     return new EventsService({
-      parts: new EventsParts(options),
+      parts: new SharedEventServices(options),
       namespaceId: () => GLOBAL_TOPIC_NAMESPACE_ID,
     });
   }
@@ -132,13 +136,13 @@ export class EventsService implements ScopedEvents {
     return new EventsService({ parts: this.#parts, namespaceId });
   }
 
-  withTopics(isVisible: TopicVisibility): EventsService {
+  withTopics(isVisible: TopicVisibilityFilter): EventsService {
     return new EventsService({ ...this.scope, isVisible });
   }
 
   async publish(event: AnyEventInput, options: PublishOptions = {}): Promise<PublishReceipt> {
     const { publishing } = this.#parts;
-    return inSendSpan(event, () => publishing.publish(event, options, this.#namespaceId));
+    return runInPublishSpan(event, () => publishing.publish(event, options, this.#namespaceId));
   }
 
   async publishEncoded(
@@ -153,7 +157,9 @@ export class EventsService implements ScopedEvents {
     options: PublishOptions = {},
   ): Promise<BatchReceipt> {
     const { publishing } = this.#parts;
-    return inSendSpan(events, () => publishing.publishBatch(events, options, this.#namespaceId));
+    return runInPublishSpan(events, () =>
+      publishing.publishBatch(events, options, this.#namespaceId),
+    );
   }
 
   async publishBatchEncoded(
@@ -202,11 +208,11 @@ export class EventsService implements ScopedEvents {
   }
 
   async getBatch(id: string): Promise<BatchInfo | undefined> {
-    return batchInfo(this.#batchView(), id);
+    return readBatchInfo(this.#batchView(), id);
   }
 
   async listBatchChildren(query: BatchChildrenQuery): Promise<Page<BatchChild>> {
-    return batchChildren(this.#batchView(), query);
+    return readBatchChildrenPage(this.#batchView(), query);
   }
 
   replay(options: ReplayOptions): AsyncIterable<StoredEvent> {
@@ -240,19 +246,19 @@ export class EventsService implements ScopedEvents {
     subscriber: EncodedSubscriber,
   ): Promise<EncodedSubscription> {
     const { handlers = 1, occupied = 0 } = options;
-    checkRange("Subscription handlers", handlers, CREDITS_MAX);
-    const request = encodedSubscribeRequest(this.#model, this.#within(options), handlers);
+    checkPositiveIntegerUpTo("Subscription handlers", handlers, SUBSCRIPTION_CREDITS_MAX);
+    const request = toEncodedSubscribeRequest(this.#model, this.#within(options), handlers);
     const warning = this.#parts.topics.typoWarning(request.topic, this.#isVisible);
     const member = await this.#model.consumers.subscribe(request, subscriber);
     if (occupied > 0) this.#model.dispatcher.occupy(member, occupied);
-    return encodedSubscription(this.#model, member, warning);
+    return createEncodedSubscription(this.#model, member, warning);
   }
 
-  takeEncoded({ topic, group, count, waitMs }: TakeOptions): EncodedPoll {
-    checkRange("Count", count, TAKE_COUNT_MAX);
+  takeEncoded({ topic, group, count, waitMs }: EventPollOptions): EncodedPoll {
+    checkPositiveIntegerUpTo("Count", count, POLL_EVENTS_MAX);
     if (group === "") throw new CronosError("INVALID_ARGUMENT", "take requires a group name");
     const asked = { topic, group, credits: count, batchSize: 1 };
-    const request = subscribeRequest(this.#within(asked));
+    const request = toSubscribeRequest(this.#within(asked));
     // Answer a non-blocking poll of a missing topic at once. Otherwise every such poll would create
     // the topic and remove it again.
     if (waitMs === 0 && this.#model.catalog.find(request.topic) === undefined) return emptyPoll;
@@ -343,7 +349,7 @@ export class EventsService implements ScopedEvents {
     return this.#model.retention.run({ ...rest, ...within, namespaceId });
   }
 
-  settleEncoded(deliveryId: string, outcome: EncodedOutcome): Promise<number> {
+  settleEncoded(deliveryId: string, outcome: EncodedDeliveryOutcome): Promise<number> {
     return this.#model.responses.settle(deliveryId, outcome);
   }
 
@@ -433,7 +439,7 @@ export class EventsService implements ScopedEvents {
     return isVisible === undefined ? items : items.filter(({ topic }) => isVisible(topic));
   }
 
-  #batchView(): BatchView {
+  #batchView(): BatchReadContext {
     const namespaceId = this.#namespaceId();
     return { rows: this.#parts.options.shard.current, namespaceId, isVisible: this.#isVisible };
   }

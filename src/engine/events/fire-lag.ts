@@ -1,5 +1,5 @@
 /** Tracks the delay between due time and first delivery, since the database was opened. */
-export class FireLag {
+export class DeliveryLagStats {
   #count = 0;
   #totalMs = 0;
   #maxMs = 0;

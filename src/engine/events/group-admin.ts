@@ -4,7 +4,7 @@ import { keyU48Max } from "../../base/key.ts";
 import { correctObviousTypo } from "../../base/nearest-name.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { checkLimits } from "../../models/events/groups/group-limits.ts";
+import { checkGroupLimits } from "../../models/events/groups/group-limits.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
@@ -12,9 +12,9 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { blockedKeys } from "./blocked-keys.ts";
+import { readBlockedKeysPage } from "./blocked-keys.ts";
 import { noBindings, checkGroupChangeable, checkGroupJoinable } from "./bound-groups.ts";
-import type { KnownBindings } from "./bound-groups.ts";
+import type { BindingLookup } from "./bound-groups.ts";
 import type { GroupInfo, GroupLimits, Page, SeekPosition } from "./events-api.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 
@@ -22,13 +22,13 @@ export class GroupAdmin {
   readonly #shard: Shard;
   readonly #model: EventsModel;
   readonly #clock: Clock;
-  readonly #bindings: KnownBindings;
+  readonly #bindings: BindingLookup;
 
   constructor(options: {
     readonly shard: Shard;
     readonly model: EventsModel;
     readonly clock: Clock;
-    readonly bindings?: KnownBindings;
+    readonly bindings?: BindingLookup;
   }) {
     this.#shard = options.shard;
     this.#model = options.model;
@@ -57,7 +57,7 @@ export class GroupAdmin {
 
   async limit(name: string, topicName: TopicRef, limits: GroupLimits): Promise<GroupInfo> {
     checkWellFormed("Group", name);
-    checkLimits(limits);
+    checkGroupLimits(limits);
     this.refuseMistyped(name, topicName);
     const group = await this.#shard.execute((tx) => {
       const found = this.#ensure(tx, name, topicName);
@@ -76,7 +76,7 @@ export class GroupAdmin {
   async listBlockedKeys(topicName: TopicRef, query: BlockedKeysQuery): Promise<Page<BlockedKey>> {
     const { catalog, groups } = this.#model;
     const group = groups.get(catalog.get(topicName), query.group);
-    const page = blockedKeys(this.#shard.tip, group, query);
+    const page = readBlockedKeysPage(this.#shard.tip, group, query);
     await this.#shard.tipDurable();
     return page;
   }

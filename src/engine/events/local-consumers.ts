@@ -8,10 +8,10 @@ import type { Clock } from "../../ports/clock.ts";
 import type { EventWorker, SubscribeOptions, WorkHandler, WorkOptions } from "./events-api.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import { HandlerStartQueue } from "./handler-start-queue.ts";
-import { subscribeRequest } from "./subscribe-request.ts";
+import { toSubscribeRequest } from "./subscribe-request.ts";
 import { LocalSubscription } from "./subscription.ts";
 import { Worker } from "./worker.ts";
-import type { WorkerParts } from "./worker.ts";
+import type { WorkerDependencies } from "./worker.ts";
 
 /** The default credits of an in-process subscription, which prefetches only as much as it needs. */
 const CREDITS_DEFAULT = 1000;
@@ -39,7 +39,7 @@ export class LocalConsumers {
   work(
     options: WorkOptions,
     handler: WorkHandler,
-    subscribe: WorkerParts["subscribe"],
+    subscribe: WorkerDependencies["subscribe"],
   ): EventWorker {
     if (this.#isClosing) throw new CronosError("CLOSED", "Database is closed");
     const worker = new Worker(options, handler, {
@@ -54,7 +54,7 @@ export class LocalConsumers {
 
   subscribe(options: WithTopicRef<SubscribeOptions>): LocalSubscription {
     const credits = options.credits ?? CREDITS_DEFAULT;
-    const request = subscribeRequest({ ...options, credits, batchSize: 1 });
+    const request = toSubscribeRequest({ ...options, credits, batchSize: 1 });
     const subscription: LocalSubscription = new LocalSubscription(this.#parts.model, {
       clock: this.#parts.clock,
       turns: this.#startQueue,

@@ -4,7 +4,7 @@ import type { EventsListener } from "../../models/events/topics/listener.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import { ThrottledWarnings } from "../common/throttled-warnings.ts";
-import type { FireLag } from "./fire-lag.ts";
+import type { DeliveryLagStats } from "./fire-lag.ts";
 
 interface ListenerParts {
   readonly clock: Clock;
@@ -12,7 +12,10 @@ interface ListenerParts {
   readonly warn: (message: string) => void;
 }
 
-export function eventsModelListener(parts: ListenerParts, fireLag: FireLag): EventsListener {
+export function createEventsModelListener(
+  parts: ListenerParts,
+  fireLag: DeliveryLagStats,
+): EventsListener {
   const { metrics, warn } = parts;
   const rare = new ThrottledWarnings(parts);
   return {

@@ -6,7 +6,7 @@ import { checkDelay } from "./check-delay.ts";
 import type { NackOptions } from "./events-api.ts";
 import type { AckOptions } from "./results-api.ts";
 
-export const nackOptions = fields<NackOptions>({
+export const nackOptionsShape = fields<NackOptions>({
   delayMs: optional(number),
   stack: optional(text),
   final: optional(flag),
@@ -28,7 +28,7 @@ export function ackOutcome(options: AckOptions | undefined): SuccessOutcome {
 
 /** Converts nack() arguments to an outcome. Throws INVALID_ARGUMENT for invalid options. */
 export function nackOutcome(error = "", options: NackOptions = {}): FailureOutcome {
-  checkShape(nackOptions, options, "nack() options");
+  checkShape(nackOptionsShape, options, "nack() options");
   const { delayMs, stack, final } = options;
   const failed = { ok: false, error, stack, isFinal: final === true } as const;
   if (delayMs === undefined) return failed;

@@ -9,7 +9,7 @@ import { encodeVarintField } from "../../base/protobuf.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { PublishOptions } from "./publish-api.ts";
 
-export function isReplacing(replace: unknown): boolean {
+export function hasReplaceOption(replace: unknown): boolean {
   return replace === true || replace === "unless-running";
 }
 
@@ -17,11 +17,11 @@ export function isReplacing(replace: unknown): boolean {
 export function checkPublishOptions(options: PublishOptions): void {
   const { allowDuplicate, replace, maxWaitMs, keepTime } = options;
   if (maxWaitMs !== undefined) checkDelay("Publish maxWaitMs", maxWaitMs);
-  if (isReplacing(replace) && allowDuplicate === true) {
+  if (hasReplaceOption(replace) && allowDuplicate === true) {
     const text = "Publish options allowDuplicate and replace exclude each other: got both";
     throw new CronosError("INVALID_ARGUMENT", text);
   }
-  if (!isReplacing(replace) && (maxWaitMs !== undefined || keepTime === true)) {
+  if (!hasReplaceOption(replace) && (maxWaitMs !== undefined || keepTime === true)) {
     const name = keepTime === true ? "keepTime" : "maxWaitMs";
     const text = `Publish option ${name} needs replace: true or "unless-running"`;
     throw new CronosError("INVALID_ARGUMENT", text);
@@ -34,7 +34,7 @@ export function encodePublishOptions(options: PublishOptions): Buffer {
   const { allowDuplicate, replace, maxWaitMs, keepTime } = options;
   const fields: Buffer[] = [];
   if (allowDuplicate === true) fields.push(encodeVarintField(2, 1));
-  if (isReplacing(replace)) fields.push(encodeVarintField(4, 1));
+  if (hasReplaceOption(replace)) fields.push(encodeVarintField(4, 1));
   if (replace === "unless-running") fields.push(encodeVarintField(6, 1));
   if (maxWaitMs !== undefined) fields.push(encodeVarintField(7, maxWaitMs));
   if (keepTime === true) fields.push(encodeVarintField(8, 1));
@@ -64,4 +64,4 @@ export function decodePublishOptions(fields: ReadonlyMap<number, number> | undef
  * The highest option field number. Higher fields are skipped, since a request may have arbitrarily
  * many.
  */
-export const OPTION_FIELD_MAX = 8;
+export const PUBLISH_OPTION_FIELD_NUMBER_MAX = 8;

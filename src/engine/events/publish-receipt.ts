@@ -1,5 +1,5 @@
 /** Builds per-event publish receipts from the model's outcome. */
-import { eventError } from "../../models/events/messages/event-error.ts";
+import { eventErrorNumber } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
 import type { PublishOutcome } from "../../models/events/publish/publish.ts";
@@ -10,7 +10,7 @@ import type { PublishReceipt } from "./events-api.ts";
  * Returns the receipt for a list of one event. Call it before the next publish, which overwrites
  * `list` and `outcome`. `replaced` has the previous states of any replaced events.
  */
-export function receiptOf(
+export function buildPublishReceipt(
   list: EventList,
   outcome: PublishOutcome,
   replaced?: ChangeCounts,
@@ -21,10 +21,10 @@ export function receiptOf(
 }
 
 /** Returns a receipt for each valid event in the list. */
-export function receiptsOf(list: EventList, outcome: PublishOutcome): IndexedReceipt[] {
+export function buildIndexedReceipts(list: EventList, outcome: PublishOutcome): IndexedReceipt[] {
   const receipts: IndexedReceipt[] = [];
   for (let index = 0; index < list.count; index++) {
-    if (list.error[index] !== eventError.none) continue;
+    if (list.error[index] !== eventErrorNumber.none) continue;
     const { partition, offset, at, duplicate } = receiptAt(list, outcome, index);
     receipts.push({ index, partition, offset, at, duplicate });
   }

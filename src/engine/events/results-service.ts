@@ -3,7 +3,7 @@ import { invalidArgument } from "../../base/invalid-argument.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { retryPolicyError } from "../../models/events/messages/retry-policy.ts";
+import { findRetryPolicyError } from "../../models/events/messages/retry-policy.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { topicRefName, topicRef } from "../../models/events/messages/topic-ref.ts";
 import { checkTextSize, PROGRESS_BYTES_MAX } from "../../models/events/results/result-row.ts";
@@ -58,7 +58,7 @@ export class ResultsService {
     if (deadLetterTopic === topicRefName(ref)) {
       throw invalidArgument("deadLetterTopic", deadLetterTopic, "another topic");
     }
-    const invalid = retry && retryPolicyError(retry, "retry");
+    const invalid = retry && findRetryPolicyError(retry, "retry");
     if (invalid !== undefined) throw invalid;
     return this.#shard.execute((tx) => {
       const topic = catalog.ensure(tx, ref);

@@ -3,7 +3,7 @@
  * models/events/schedules/schedule-runner.ts.
  */
 import { isDeepStrictEqual } from "node:util";
-import { previewInstants } from "../../models/events/schedules/cron.ts";
+import { previewCronInstants } from "../../models/events/schedules/cron.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { listSchedules, readSchedule } from "../../models/events/schedules/schedules.ts";
 import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
@@ -95,7 +95,7 @@ export class SchedulesService {
     const { count = PREVIEW_COUNT_DEFAULT, from = this.#clock.now() } = options;
     this.#refuseSeconds(input);
     rejectTimeInSeconds("Preview from", from, this.#clock.now());
-    return previewInstants({ cron, timeZone, startAt, endAt }, { count, from });
+    return previewCronInstants({ cron, timeZone, startAt, endAt }, { count, from });
   }
 
   #refuseSeconds({ startAt, endAt }: Pick<ScheduleInput, "startAt" | "endAt">): void {

@@ -4,10 +4,13 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import type { Member } from "../../models/events/groups/group.ts";
+import type { GroupMember } from "../../models/events/groups/group.ts";
 import type { SeekTarget } from "../../models/events/groups/groups.ts";
 import { decodeResumeId, encodeResumeId } from "../../models/events/groups/resume-id.ts";
-import type { ResumePosition, SentPlace } from "../../models/events/groups/resume-id.ts";
+import type {
+  ResumePosition,
+  PartitionResumePosition,
+} from "../../models/events/groups/resume-id.ts";
 import { topicRefName } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -15,22 +18,22 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 /** The field name reported in errors about an invalid resume id. */
 export const resumeIdField = "resumeId";
 
-const unsent: SentPlace = { sequence: 0, offsetMin: 0 };
+const unsent: PartitionResumePosition = { sequence: 0, offsetMin: 0 };
 
-export class SentPosition {
+export class ResumePositionTracker {
   readonly #model: EventsModel;
-  readonly #member: Member;
+  readonly #member: GroupMember;
   /** How far each partition's events have been sent, in ascending order of partition number. */
-  readonly #sent = new Map<number, SentPlace>();
+  readonly #sent = new Map<number, PartitionResumePosition>();
   /** The member's partition list as of the last update of `#sent`. */
-  #partitions: Member["partitions"] = [];
+  #partitions: GroupMember["partitions"] = [];
   #id: string | undefined;
 
   /**
    * Must be called before the member gets any deliveries, except those that it brought from another
    * shard.
    */
-  constructor(model: EventsModel, member: Member) {
+  constructor(model: EventsModel, member: GroupMember) {
     this.#model = model;
     this.#member = member;
     const { topic } = member.group;
@@ -98,7 +101,7 @@ export class SentPosition {
 /**
  * Converts a resume id to a start position. Throws INVALID_ARGUMENT if it is not for this topic.
  */
-export function resumeTarget(
+export function resumeIdToSeekTarget(
   { catalog, dispatcher }: EventsModel,
   id: string,
   of: { readonly topic: TopicRef; readonly partition?: number | undefined },
@@ -126,7 +129,7 @@ function sentOf(
   { firstPartition, isOfKeys, partitions }: ResumePosition,
   topic: Topic,
   asked: number | undefined,
-): ReadonlyMap<number, SentPlace> | undefined {
+): ReadonlyMap<number, PartitionResumePosition> | undefined {
   const { partitions: width } = topic.settings;
   const isWhole = asked === undefined || width === 1;
   const isRight = isWhole

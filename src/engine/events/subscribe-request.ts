@@ -8,14 +8,18 @@ import { checkGroupJoinable } from "./bound-groups.ts";
 import type { EncodedSubscribeOptions } from "./encoded-events.ts";
 import type { StartPosition } from "./events-api.ts";
 
-export const CREDITS_MAX = 100_000;
+export const SUBSCRIPTION_CREDITS_MAX = 100_000;
 const BATCH_SIZE_MAX = 1000;
 const SUBSCRIPTION_ID_CHARACTERS_MAX = 255;
 
-export function subscribeRequest(options: WithTopicRef<EncodedSubscribeOptions>): SubscribeRequest {
+export function toSubscribeRequest(
+  options: WithTopicRef<EncodedSubscribeOptions>,
+): SubscribeRequest {
   const { credits, batchSize, from = "earliest" } = options;
-  if (credits !== undefined) checkRange("Subscription credits", credits, CREDITS_MAX);
-  if (batchSize !== undefined) checkRange("Subscription batchSize", batchSize, BATCH_SIZE_MAX);
+  if (credits !== undefined)
+    checkPositiveIntegerUpTo("Subscription credits", credits, SUBSCRIPTION_CREDITS_MAX);
+  if (batchSize !== undefined)
+    checkPositiveIntegerUpTo("Subscription batchSize", batchSize, BATCH_SIZE_MAX);
   checkSubscriptionId(options.subscriptionId);
   checkWellFormed("Group", options.group);
   checkGroupJoinable(options.group, options.topic);
@@ -51,7 +55,7 @@ function checkSubscriptionId(id: string | undefined): void {
   );
 }
 
-export function checkRange(name: string, value: number, max: number): void {
+export function checkPositiveIntegerUpTo(name: string, value: number, max: number): void {
   if (Number.isInteger(value) && value >= 1 && value <= max) return;
   throw new CronosError(
     "INVALID_ARGUMENT",

@@ -9,7 +9,7 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import { Fifo } from "../../base/fifo.ts";
 import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import type { Delivery, Member, Subscriber } from "../../models/events/groups/group.ts";
+import type { Delivery, GroupMember, Subscriber } from "../../models/events/groups/group.ts";
 import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -20,7 +20,7 @@ import { checkDelay } from "./check-delay.ts";
 import type { HandlerStartQueue } from "./handler-start-queue.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 import type { AckOptions } from "./results-api.ts";
-import { outcomeError } from "../../models/events/deliveries/settler.ts";
+import { findOutcomeError } from "../../models/events/deliveries/settler.ts";
 
 /**
  * Prefetch as many events as the consumer handles in this time, which is much longer than the gap
@@ -33,8 +33,8 @@ export class LocalSubscription implements EventSource, Subscriber {
   readonly #model: EventsModel;
   readonly #clock: Clock;
   readonly #startQueue: HandlerStartQueue;
-  readonly #joined: Promise<Member>;
-  #member: Member | undefined;
+  readonly #joined: Promise<GroupMember>;
+  #member: GroupMember | undefined;
   readonly #queue = new Fifo<Delivery>();
   /** The events that handlers are processing. */
   readonly #inProgress = new Map<Delivery, LocalEvent>();
@@ -312,7 +312,7 @@ class LocalEvent implements TakenEvent {
   async postponeKey(delayMs: number): Promise<void> {
     checkDelay("Postpone delayMs", delayMs);
     const outcome = { ok: false, error: "", delayMs, isPostponed: true, postponesKey: true };
-    const invalid = outcomeError(this.#delivery, outcome);
+    const invalid = findOutcomeError(this.#delivery, outcome);
     if (invalid !== undefined) throw invalid;
     await this.#settle(() => outcome);
   }

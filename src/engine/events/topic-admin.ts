@@ -4,31 +4,35 @@ import { CronosError } from "../../base/errors.ts";
 import { nearestName, correctObviousTypo } from "../../base/nearest-name.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { firstFiredSequence } from "../../models/events/topics/fired.ts";
-import { endOffset } from "../../models/events/topics/partition-checkpoint.ts";
+import { readPartitionEndOffset } from "../../models/events/topics/partition-checkpoint.ts";
 import type { Partition } from "../../models/events/topics/partition.ts";
 import { blockKeyOffset } from "../../models/events/topics/rows.ts";
-import { topicRefName, namespaceOf } from "../../models/events/messages/topic-ref.ts";
+import { topicRefName, topicRefNamespaceId } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { PartitionInfo, SchedulerStatus, TopicInfo, TopicSettings } from "./events-api.ts";
-import type { FireLag } from "./fire-lag.ts";
+import type { DeliveryLagStats } from "./fire-lag.ts";
 
 /** The maximum number of topic names searched for a typo suggestion. */
 const COMPARED_MAX = 1000;
 
 /** Returns true if the user may see the topic with this name. */
-export type TopicVisibility = (topic: string) => boolean;
-const isAny: TopicVisibility = () => true;
+export type TopicVisibilityFilter = (topic: string) => boolean;
+const isAny: TopicVisibilityFilter = () => true;
 
 const HINT_LETTERS_MIN = 4;
 
 export class TopicAdmin {
   readonly #shard: Shard;
   readonly #model: EventsModel;
-  readonly #fireLag: FireLag;
+  readonly #fireLag: DeliveryLagStats;
 
-  constructor(options: { readonly shard: Shard; readonly model: EventsModel; fireLag: FireLag }) {
+  constructor(options: {
+    readonly shard: Shard;
+    readonly model: EventsModel;
+    fireLag: DeliveryLagStats;
+  }) {
     this.#shard = options.shard;
     this.#model = options.model;
     this.#fireLag = options.fireLag;
@@ -74,7 +78,7 @@ export class TopicAdmin {
   }
 
   /** Returns a "did you mean" warning if the topic does not exist but a similar name does. */
-  typoWarning(ref: TopicRef, isVisible: TopicVisibility = isAny): string | undefined {
+  typoWarning(ref: TopicRef, isVisible: TopicVisibilityFilter = isAny): string | undefined {
     const name = topicRefName(ref);
     // Short names such as "t1" and "s1" all look similar, so they get no hint.
     if (name.length < HINT_LETTERS_MIN) return undefined;
@@ -87,7 +91,7 @@ export class TopicAdmin {
    * Throws NOT_FOUND if the topic does not exist but a nearly identical name does. Otherwise a typo
    * would report success while leaving the intended topic untouched.
    */
-  refuseMistyped(ref: TopicRef, isVisible: TopicVisibility = isAny): void {
+  refuseMistyped(ref: TopicRef, isVisible: TopicVisibilityFilter = isAny): void {
     const name = topicRefName(ref);
     const meant = correctObviousTypo(name, this.#typoCandidates(ref, isVisible));
     if (meant === undefined) return;
@@ -98,10 +102,10 @@ export class TopicAdmin {
   }
 
   /** Returns the candidate names for a typo suggestion, or none if the topic exists. */
-  #typoCandidates(ref: TopicRef, isVisible: TopicVisibility): readonly string[] {
+  #typoCandidates(ref: TopicRef, isVisible: TopicVisibilityFilter): readonly string[] {
     const topic = this.#model.catalog.find(ref);
     if (topic !== undefined && topic.awaited === undefined) return [];
-    const names = this.#knownIn(namespaceOf(ref)).map((each) => each.name);
+    const names = this.#knownIn(topicRefNamespaceId(ref)).map((each) => each.name);
     return names.filter(isVisible).slice(0, COMPARED_MAX);
   }
 
@@ -144,7 +148,7 @@ export class TopicAdmin {
 
   #partitionInfo(partition: Partition): PartitionInfo {
     const { durable } = this.#shard;
-    const end = endOffset(durable, partition);
+    const end = readPartitionEndOffset(durable, partition);
     let firstOffset = end;
     const { blocksPrefix, blocksEnd } = partition;
     for (const [key] of durable.range(blocksPrefix, blocksEnd, { limit: 1 })) {

@@ -12,14 +12,14 @@ import {
   formatErrorSummary,
   formatErrorTrace,
 } from "../../base/thrown-text.ts";
-import { WORK_GROUP_DEFAULT } from "../../models/events/results/event-results.ts";
+import { WORKER_GROUP_NAME_DEFAULT } from "../../models/events/results/event-results.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing, untraced } from "../../ports/tracing.ts";
 import { checkShape, fields, number, optional } from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { EventSource, TakenEvent } from "./event-source.ts";
-import { inProcessSpan } from "./event-spans.ts";
+import { runInHandlerSpan } from "./event-spans.ts";
 import type {
   EventWorker,
   SubscribeOptions,
@@ -36,7 +36,7 @@ const WARN_INTERVAL_MS = 1000;
 type CloseOptions = NonNullable<Parameters<EventWorker["close"]>[0]>;
 const closeOptions = fields<CloseOptions>({ timeoutMs: optional(number) });
 
-export interface WorkerParts {
+export interface WorkerDependencies {
   readonly clock: Clock;
   readonly subscribe: (options: SubscribeOptions) => EventSource;
   readonly warn: (message: string) => void;
@@ -47,7 +47,7 @@ export class Worker implements EventWorker {
   readonly done: Promise<void>;
   readonly #options: WorkOptions;
   readonly #handler: WorkHandler;
-  readonly #parts: WorkerParts;
+  readonly #parts: WorkerDependencies;
   readonly #concurrency: number;
   readonly #running = new Set<TakenEvent>();
   readonly #settlements = new Set<Promise<void>>();
@@ -62,7 +62,7 @@ export class Worker implements EventWorker {
    */
   readonly #warnings = { failure: noWarnings(), deadLetter: noWarnings() };
 
-  constructor(options: WorkOptions, handler: WorkHandler, parts: WorkerParts) {
+  constructor(options: WorkOptions, handler: WorkHandler, parts: WorkerDependencies) {
     this.#options = options;
     this.#handler = handler;
     this.#parts = parts;
@@ -137,7 +137,7 @@ export class Worker implements EventWorker {
   }
 
   #subscribe(): EventSource {
-    const { topic, group = WORK_GROUP_DEFAULT, partition, from } = this.#options;
+    const { topic, group = WORKER_GROUP_NAME_DEFAULT, partition, from } = this.#options;
     return this.#parts.subscribe({
       topic,
       group,
@@ -212,8 +212,8 @@ export class Worker implements EventWorker {
   }
 
   #callInSpan(event: TakenEvent): Promise<unknown> {
-    const { group = WORK_GROUP_DEFAULT } = this.#options;
-    return inProcessSpan(event, group, () => this.#callHandler(event));
+    const { group = WORKER_GROUP_NAME_DEFAULT } = this.#options;
+    return runInHandlerSpan(event, group, () => this.#callHandler(event));
   }
 
   /**

@@ -24,7 +24,7 @@ import { keyAfterPrefix, keyU8 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
-import { readJson } from "../../models/events/topics/rows.ts";
+import { decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
 import { ShardPlacement } from "./placement.ts";
 import type { StoredPlacement } from "./placement.ts";
@@ -53,15 +53,15 @@ export interface ShardIdentity {
 
 export function readShardIdentity(view: ReadView): ShardIdentity | undefined {
   const row = view.get(identityKey);
-  return row && readJson<ShardIdentity>(row);
+  return row && decodeJsonRowValue<ShardIdentity>(row);
 }
 
 export function decodeSlotMap(row: Uint8Array | undefined): SlotMap {
-  return new SlotMap(row && readJson<StoredSlotMap>(row));
+  return new SlotMap(row && decodeJsonRowValue<StoredSlotMap>(row));
 }
 
 export function decodePlacement(row: Uint8Array | undefined): ShardPlacement {
-  return new ShardPlacement(row && readJson<StoredPlacement>(row));
+  return new ShardPlacement(row && decodeJsonRowValue<StoredPlacement>(row));
 }
 
 /**
@@ -70,7 +70,7 @@ export function decodePlacement(row: Uint8Array | undefined): ShardPlacement {
  */
 export function hasReachedMapVersion(view: ReadView, version: number): boolean {
   const row = view.get(reachedVersionKey);
-  return (row === undefined ? 0 : readJson<number>(row)) === version;
+  return (row === undefined ? 0 : decodeJsonRowValue<number>(row)) === version;
 }
 
 /** Returns the rows that have the prefix, with the prefix stripped from their keys. */

@@ -4,7 +4,7 @@ import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { BucketsLibrary } from "../documents/library/buckets-library.ts";
-import { eventsScope } from "../events/events-scope.ts";
+import { createEventsScope } from "../events/events-scope.ts";
 import { keysScope } from "../keys/keys-scope.ts";
 import { zmapScope } from "../keys/zmap-scope.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
@@ -25,8 +25,8 @@ export function transactionScope(tx: Transaction, parts: TransactionScopeParts):
   const idOf = (namespace: string): number => keys.namespaces.find(tx, namespace).id;
   return {
     now: keys.clock.now(),
-    events: eventsScope(model, tx, globalNamespace.id),
-    eventsIn: (namespace) => eventsScope(model, tx, idOf(namespace)),
+    events: createEventsScope(model, tx, globalNamespace.id),
+    eventsIn: (namespace) => createEventsScope(model, tx, idOf(namespace)),
     zmap: (namespace = globalNamespace.name) => zmapScope(tx, new ZMapKeyspace(idOf(namespace))),
     keys: (namespace = globalNamespace.name) => keysScope(tx, keyContext(tx, keys, namespace)),
     bucket: (name, namespace = globalNamespace.name) => buckets.scope(tx, { namespace, name }),

@@ -11,7 +11,7 @@
  * nothing that is counted.
  */
 import { toCronosError } from "../../base/errors.ts";
-import type { EventsModel, StoredEvents } from "../../models/events/events-model.ts";
+import type { EventsModel, PublishQuotaUsage } from "../../models/events/events-model.ts";
 import { pathOfId } from "../../models/namespaces/databases.ts";
 import { namespacePaths } from "../../models/namespaces/namespaces.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -205,7 +205,7 @@ export class Quotas {
     for (const [{ rows }, change] of changes) rows?.add(change);
   }
 
-  #checkEvents({ view, namespaceId, pending, bytes, isMoved = false }: StoredEvents): void {
+  #checkEvents({ view, namespaceId, pending, bytes, isMoved = false }: PublishQuotaUsage): void {
     this.#followNamespaces();
     // If the running operation has created or moved a namespace, resolve the path in its view
     // instead of the cache.

@@ -6,9 +6,9 @@
 import { keyU32 } from "../../base/key.ts";
 import {
   bulkTaskProgressPrefix,
-  jsonValue,
+  encodeJsonRowValue,
   prefixEnd,
-  readJson,
+  decodeJsonRowValue,
 } from "../../models/events/topics/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -22,7 +22,7 @@ type Progress = Pick<BulkTaskRow, "scanned" | "matched" | "sample" | "createdAt"
 export function storeTaskProgress(tx: Transaction, task: BulkTaskRow): void {
   const { topicId = 0, id, scanned, matched, sample, createdAt } = task;
   const prefix = bulkTaskProgressPrefix + keyU32(topicId);
-  const value = jsonValue({ scanned, matched, sample, createdAt } satisfies Progress);
+  const value = encodeJsonRowValue({ scanned, matched, sample, createdAt } satisfies Progress);
   if (tx.get(prefix + keyU32(id)) === undefined) {
     const rows = [...tx.range(prefix, prefixEnd(prefix))];
     for (const [key] of rows.slice(0, -ROWS_MAX)) tx.delete(key);
@@ -37,7 +37,7 @@ export function storeTaskProgress(tx: Transaction, task: BulkTaskRow): void {
  */
 export function withStoredProgress(view: ReadView, task: BulkTaskRow): BulkTaskRow {
   const row = view.get(bulkTaskProgressPrefix + keyU32(task.topicId ?? 0) + keyU32(task.id));
-  const stored = row && readJson<Progress>(row);
+  const stored = row && decodeJsonRowValue<Progress>(row);
   const isAhead = stored?.createdAt === task.createdAt && stored.matched > task.matched;
   return isAhead ? { ...task, ...stored } : task;
 }

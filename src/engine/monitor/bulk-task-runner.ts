@@ -1,7 +1,12 @@
 /** Stores and runs a database's bulk tasks (bulk-task.ts). Dry runs are kept only in memory. */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyU32 } from "../../base/key.ts";
-import { bulkTaskPrefix, jsonValue, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
+import {
+  bulkTaskPrefix,
+  encodeJsonRowValue,
+  prefixEnd,
+  decodeJsonRowValue,
+} from "../../models/events/topics/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -56,7 +61,7 @@ export class BulkTaskRunner {
     const stored = Array.from(
       view.range(bulkTaskPrefix, prefixEnd(bulkTaskPrefix)),
       ([, value]) => {
-        return readJson<BulkTaskRow>(value);
+        return decodeJsonRowValue<BulkTaskRow>(value);
       },
     );
     const dryRuns = this.all.filter(({ dryRun }) => dryRun === true);
@@ -124,7 +129,7 @@ export class BulkTaskRunner {
     const { shard } = this.#parts;
     if (row.dryRun !== true) {
       shard.run((tx) => {
-        const value = jsonValue(row);
+        const value = encodeJsonRowValue(row);
         also?.(tx);
         tx.put(bulkTaskPrefix + keyU32(row.id), value);
         // Use reserved disk space, because tasks are a way to free space on a full disk.

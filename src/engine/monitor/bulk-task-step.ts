@@ -4,7 +4,7 @@ import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import { changeDeadLetter } from "../../models/events/groups/dead-letters.ts";
-import { scheduleTime } from "../../models/events/messages/schedule-time.ts";
+import { readScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
 import { scanDeadLetterSlice } from "../../models/events/monitor/dead-scan.ts";
 import type { DeadLetterMatch } from "../../models/events/monitor/dead-scan.ts";
@@ -193,7 +193,7 @@ function eventsStep(
     const { bytes, start, end } = event;
     // Skip an event that already has the new due time, since the scan may meet it again after
     // moving it.
-    const isThere = action === "move" && scheduleTime(bytes, start, end) === at;
+    const isThere = action === "move" && readScheduleTime(bytes, start, end) === at;
     if (isThere || event.createdAt > newest) return true;
     if (!batch.add(bytes.subarray(start, end), bytes)) return false;
     places.push(event);

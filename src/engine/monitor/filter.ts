@@ -5,11 +5,11 @@ import type { EventState } from "../../models/events/changes/event-state.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
-import type { DeadLetterScan } from "../../models/events/monitor/dead-scan.ts";
+import type { DeadLetterScanQuery } from "../../models/events/monitor/dead-scan.ts";
 import { contentMatcher } from "../../models/events/monitor/event-filter.ts";
 import type { ContentFilter } from "../../models/events/monitor/event-filter.ts";
 import { eventStates } from "../../models/events/monitor/event-scan.ts";
-import type { EventScan, ScanOrder } from "../../models/events/monitor/event-scan.ts";
+import type { EventScanQuery, ScanOrder } from "../../models/events/monitor/event-scan.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { sharedGroups } from "./viewer.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -50,7 +50,7 @@ export function eventScan(
   model: EventsModel,
   topic: Topic,
   filter: EventFilter & { readonly order: ScanOrder },
-): EventScan | undefined {
+): EventScanQuery | undefined {
   const groups = sharedGroups(model, topic);
   const group = groups.find(({ name }) => name === filter.group);
   if (group === undefined && filter.group !== undefined) return undefined;
@@ -63,7 +63,7 @@ export function deadLetterScan(
   groups: readonly Group[],
   filter: EventFilter,
   reverse: boolean,
-): DeadLetterScan {
+): DeadLetterScanQuery {
   const { from = 0, to = keyU48Max + 1, error, pattern } = filter;
   return { groups, from, to, error, pattern, matches: contentMatcher(filter), reverse };
 }

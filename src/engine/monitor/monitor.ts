@@ -13,7 +13,7 @@ import { deleteKeysRequest, listKeysRequest } from "../operations/key-requests.t
 import { redactPayload, hiddenText, maySeePayloads } from "../operations/payload-permissions.ts";
 import type { WithPayload } from "../operations/payload-permissions.ts";
 import type { Users } from "../auth/users.ts";
-import { rescheduleTo } from "../events/event-queries.ts";
+import { createRescheduleChange } from "../events/event-queries.ts";
 import type { DeadLetter, Schedule } from "../events/events-api.ts";
 import type { MonitorParts } from "./budget.ts";
 import { checkTimeRange } from "./filter.ts";
@@ -186,7 +186,7 @@ export class Monitor {
     const topics = action === "delete-keys" ? [] : this.#topicsOf("replay", filter);
     await this.#parts.reads().checkGroup(topicIdsOf(topics), filter);
     contentMatcher(filter);
-    if (at !== undefined) rescheduleTo(at, clock.now());
+    if (at !== undefined) createRescheduleChange(at, clock.now());
     await this.#parts.shard.backpressure();
     const { namespaceId, userName } = this.#viewer;
     const topicId = filter.topic === undefined ? undefined : this.#viewer.topic(filter.topic).id;

@@ -1,7 +1,7 @@
 /** Lists schedules in pages, sorted by topic and name, with their recent and upcoming runs. */
 import type { Key } from "../../base/key.ts";
-import { nextInstant } from "../../models/events/schedules/cron.ts";
-import { pastRuns } from "../../models/events/schedules/past-runs.ts";
+import { nextCronInstant } from "../../models/events/schedules/cron.ts";
+import { readPastRuns } from "../../models/events/schedules/past-runs.ts";
 import type { PastRun } from "../../models/events/schedules/past-runs.ts";
 import { readSchedule } from "../../models/events/schedules/schedules.ts";
 import { eventResponseBytes, PageByteBudget } from "../../models/events/topics/page-size.ts";
@@ -74,7 +74,10 @@ export function listScheduleRuns(
 ): Promise<SchedulesPage<ScheduleRuns>> {
   const query = { ...span, limit: Math.min(limit, RUN_SCHEDULES_MAX) };
   return pageOf(parts, { topics, query }, (schedule, key) => {
-    const past = runsBefore(pastRuns(parts.shard.tip, { ...schedule, key }, span.to), span.from);
+    const past = runsBefore(
+      readPastRuns(parts.shard.tip, { ...schedule, key }, span.to),
+      span.from,
+    );
     const planned = plannedRuns(schedule, span);
     const runs = [...past.runs, ...planned.runs].sort((a, b) => a.at - b.at);
     return { topic: schedule.topic, name: schedule.name, runs, isCut: past.isCut || planned.isCut };
@@ -82,7 +85,7 @@ export function listScheduleRuns(
 }
 
 export function withLastRun(view: ReadView, schedule: Schedule, key: Key): ListedSchedule {
-  const [last] = pastRuns(view, { ...schedule, key }, Infinity);
+  const [last] = readPastRuns(view, { ...schedule, key }, Infinity);
   if (last === undefined) return schedule;
   return { ...schedule, lastRun: { at: last.at, outcome: last.outcome } };
 }
@@ -125,8 +128,8 @@ function plannedRuns(
 ): SomeRuns {
   const { nextAt } = schedule;
   const runs: PastRun[] = [];
-  let at = nextAt === undefined || nextAt >= from ? nextAt : nextInstant(schedule, from - 1);
-  for (; at !== undefined && at < to; at = nextInstant(schedule, at)) {
+  let at = nextAt === undefined || nextAt >= from ? nextAt : nextCronInstant(schedule, from - 1);
+  for (; at !== undefined && at < to; at = nextCronInstant(schedule, at)) {
     if (runs.length === RUNS_MAX) return { runs, isCut: true };
     runs.push({ at, outcome: "planned" });
   }

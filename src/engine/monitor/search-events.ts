@@ -7,7 +7,7 @@ import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { inspectStoredEvent } from "../../models/events/monitor/event-inspection.ts";
 import { cursorSortKey, scanEventSlice } from "../../models/events/monitor/event-scan.ts";
 import type {
-  EventScan,
+  EventScanQuery,
   EventScanMatch,
   ScanCursor,
   EventScanSlice,
@@ -163,7 +163,7 @@ export async function searchLocalPartitions(
  */
 function findByIndex(
   { shard: { tip, now }, model, clock }: MonitorParts,
-  scan: EventScan,
+  scan: EventScanQuery,
   { id, page }: { readonly id: string | undefined; readonly page: PageItems<Stated> },
 ): EventScanSlice | false {
   if (id === undefined) return false;

@@ -1,6 +1,6 @@
 /** Builds histograms of events by due time, for one or more topics. */
-import { FiredTimes } from "../../models/events/monitor/fired-times.ts";
-import { deadLetterTally, dueTallies } from "../../models/events/monitor/tallies.ts";
+import { FiredSequenceCache } from "../../models/events/monitor/fired-times.ts";
+import { deadLetterTally, dueIndexTallies } from "../../models/events/monitor/tallies.ts";
 import { binEdges } from "../../models/events/monitor/time-bins.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import { timelineOf } from "../../models/events/monitor/timeline.ts";
@@ -25,7 +25,7 @@ export interface Timelines {
 export class TimelineReader {
   readonly #parts: MonitorParts;
   readonly #tallies: TallyReader;
-  #firedTimes = new WeakMap<Partition, FiredTimes>();
+  #firedTimes = new WeakMap<Partition, FiredSequenceCache>();
 
   constructor(parts: MonitorParts, tallies: TallyReader) {
     this.#parts = parts;
@@ -44,7 +44,7 @@ export class TimelineReader {
     const { shard, clock, model } = this.#parts;
     const budget = new TimeBudget(this.#parts, REQUEST_MS_MAX);
     const groups = topics.flatMap((topic) => sharedGroups(model, topic));
-    const tallies = [...topics.flatMap(dueTallies), ...groups.map(deadLetterTally)];
+    const tallies = [...topics.flatMap(dueIndexTallies), ...groups.map(deadLetterTally)];
     const isCounted = await this.#tallies.read(tallies, new TimeBudget(this.#parts));
     const now = at ?? clock.now();
     const edges = binEdges(axis, now);
@@ -62,8 +62,8 @@ export class TimelineReader {
     return { now, edges, topics: read, complete };
   }
 
-  #timesOf(partition: Partition): FiredTimes {
-    const times = this.#firedTimes.get(partition) ?? new FiredTimes(partition);
+  #timesOf(partition: Partition): FiredSequenceCache {
+    const times = this.#firedTimes.get(partition) ?? new FiredSequenceCache(partition);
     this.#firedTimes.set(partition, times);
     return times;
   }

@@ -1,9 +1,9 @@
 /** Computes the current status of topics, groups and their members. */
-import type { Group, Member } from "../../models/events/groups/group.ts";
+import type { Group, GroupMember } from "../../models/events/groups/group.ts";
 import {
   backlogOf,
   earliestTime,
-  nextDueOf,
+  readNextDueTime,
   partitionBacklog,
   backlogWithoutGroups,
 } from "../../models/events/monitor/backlog.ts";
@@ -96,14 +96,14 @@ export function topicStatus(parts: MonitorParts, topic: Topic): TopicStatus {
     out: most("out"),
     dead: all.reduce((sum, { dead }) => sum + dead, 0),
     oldestDueAt: earliestTime(all.map(({ oldestDueAt }) => oldestDueAt)),
-    nextDueAt: earliestTime(partitions.map((each) => nextDueOf(parts.shard.tip, each))),
+    nextDueAt: earliestTime(partitions.map((each) => readNextDueTime(parts.shard.tip, each))),
     published: partitions.reduce((sum, { nextOffset }) => sum + nextOffset, 0),
     fired: partitions.reduce((sum, { nextSequence }) => sum + nextSequence, 0),
     groups: groups.length,
   };
 }
 
-function memberStatus(member: Member): MemberStatus {
+function memberStatus(member: GroupMember): MemberStatus {
   const { protocol = "library", address } = member.subscriber.origin ?? {};
   const { id, credits, heldEvents: out, acknowledgedAt: lastAckAt } = member;
   return { id, protocol, address, credits: Math.max(0, credits), out, lastAckAt };

@@ -17,11 +17,11 @@ import type { NodeConnection, NodeConnectionOptions } from "../../cluster/connec
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import { defaultClusterTimeouts } from "../../cluster/deadlines.ts";
 import { historyFile } from "../../cluster/history.ts";
-import type { HeldLog } from "../../cluster/log-holds.ts";
-import type { ClusterNodeOptions, Leader } from "../../cluster/node-options.ts";
+import type { LogRetentionHandle } from "../../cluster/log-holds.ts";
+import type { ClusterNodeOptions, LeaderServices } from "../../cluster/node-options.ts";
 import type { NodeStream } from "../../cluster/node-stream.ts";
 import { NodeStreams } from "../../cluster/node-streams.ts";
-import { FindingsReporter } from "../../cluster/report-findings.ts";
+import { BrokerFindingsReporter } from "../../cluster/report-findings.ts";
 import { rejectDuplicateNodeName } from "../../cluster/node-request.ts";
 import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { toCronosError } from "../../base/errors.ts";
@@ -66,15 +66,15 @@ export interface OpenNodeOptions extends Pick<
   readonly patienceMs?: number | undefined;
   readonly info?: (message: string) => void;
   /** Called when the node becomes the leader. It opens the database and serves it until closed. */
-  readonly lead: (open: (reports: EngineCallbacks) => Promise<Engine>) => Promise<Leader>;
+  readonly lead: (open: (reports: EngineCallbacks) => Promise<Engine>) => Promise<LeaderServices>;
   /** Called when the node becomes a follower. The database is read-only and may be stale. */
   readonly follow?: (
     open: (reports: EngineCallbacks) => Engine,
     rows: Pick<FollowerRows, "isEmpty">,
-  ) => Promise<Leader>;
+  ) => Promise<LeaderServices>;
   /** True if this process runs one of a node's several shards. */
   readonly isShard?: boolean;
-  /** Called when this replica is no longer needed. See ReplicaParts. */
+  /** Called when this replica is no longer needed. See ReplicaProcessDependencies. */
   readonly onSurplus?: () => void;
   /**
    * Accepts a client connection forwarded by another node. Returns false if no listener takes it.
@@ -99,7 +99,7 @@ export interface OpenNode {
   /** Waits for this node to catch up with the leader. See catchUp(). */
   catchUp(): Promise<boolean>;
   /** Prevents trimming of the log. See ClusterNode.holdLog(). */
-  holdLog(after?: number): HeldLog;
+  holdLog(after?: number): LogRetentionHandle;
   /** Returns the current status of the NATS servers. Rejects if they do not respond. */
   report(): Promise<BrokerReport>;
   /** The shard's replica process. It is set only with the option `isShard`. */
@@ -108,7 +108,7 @@ export interface OpenNode {
    * Returns a holdLog() for another shard, bound to one node that has it. Throws UNAVAILABLE if
    * there is no such node.
    */
-  holdLogOf(shard: number): (after?: number) => Promise<HeldLog>;
+  holdLogOf(shard: number): (after?: number) => Promise<LogRetentionHandle>;
   readonly streamAdmin: StreamAdmin;
   /** Connections to other nodes. */
   readonly streams: NodeStreams;
@@ -141,7 +141,11 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     connection.watch(warn);
     // Only the meta shard reports on the NATS servers, since all shards use the same ones.
     if (place.shard === String(META_SHARD)) {
-      const findings = new FindingsReporter({ clock, warn, report: () => connection.report() });
+      const findings = new BrokerFindingsReporter({
+        clock,
+        warn,
+        report: () => connection.report(),
+      });
       closers.push(async () => findings.close());
     }
     const random = new RealRandom();
@@ -326,11 +330,13 @@ function databases(
   };
 }
 
-/** Starts serving as the leader, and exposes the opened engine through the Leader interface. */
+/**
+ * Starts serving as the leader, and exposes the opened engine through the LeaderServices interface.
+ */
 async function leadOn(
   lead: OpenNodeOptions["lead"],
   start: (reports: EngineCallbacks) => Promise<Engine>,
-): Promise<Leader> {
+): Promise<LeaderServices> {
   let engine: Engine | undefined;
   const leader = await lead(async (reports) => (engine = await start(reports)));
   return {

@@ -8,7 +8,7 @@ import type { Key } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import {
   prefixEnd,
-  readJson,
+  decodeJsonRowValue,
   readTopicKey,
   scopedTopicPrefix,
   topicPrefix,
@@ -77,7 +77,7 @@ function findTopicName(view: ReadView, id: number): string | undefined {
   for (const prefix of [topicPrefix, scopedTopicPrefix]) {
     for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
       if (looked++ > ROWS_MAX) return undefined;
-      if (readJson<{ readonly id: number }>(value).id === id)
+      if (decodeJsonRowValue<{ readonly id: number }>(value).id === id)
         return topicRefName(readTopicKey(key));
     }
   }

@@ -2,7 +2,7 @@
  * Shapes of the arguments in event-operations.ts. Events themselves are checked where they are
  * encoded, because a batch reports each bad event separately.
  */
-import { retryPolicyError } from "../../models/events/messages/retry-policy.ts";
+import { findRetryPolicyError } from "../../models/events/messages/retry-policy.ts";
 import type { FailurePolicy } from "../../models/events/topics/topic.ts";
 import type {
   DeadLetterQuery,
@@ -239,8 +239,8 @@ export const resultOptions = fields<ResultOptions>({
 
 export const retryPolicy: Shape = {
   expected: "a retry policy",
-  accepts: (given) => retryPolicyError(given, "retry") === undefined,
-  refusal: retryPolicyError,
+  accepts: (given) => findRetryPolicyError(given, "retry") === undefined,
+  refusal: findRetryPolicyError,
 };
 
 export const failurePolicy = fields<FailurePolicy>({

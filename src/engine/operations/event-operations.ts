@@ -14,8 +14,8 @@ import type { EncodedEventsApi, GuardedEventsApi } from "../events/encoded-event
 import type { EventPollingApi } from "../events/event-take.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
-import { nackOptions } from "../events/nack-options.ts";
-import { isReplacing } from "../events/publish-options.ts";
+import { nackOptionsShape } from "../events/nack-options.ts";
+import { hasReplaceOption } from "../events/publish-options.ts";
 import { countWithNoun, eventsAuditEntry, formatAuditFields } from "./audit-texts.ts";
 import { returnsSynchronously, withArgumentChecks, takesArguments } from "./check-calls.ts";
 import type { CallSignatures } from "./check-calls.ts";
@@ -87,7 +87,7 @@ const ofSchedules = { at: "topic", merge: "first" } as const;
 const publishing: EventOperationSpec = {
   ...custom,
   takes: published,
-  includes: ([, options]) => (isReplacing(fieldOf(options, "replace")) ? [cancel] : []),
+  includes: ([, options]) => (hasReplaceOption(fieldOf(options, "replace")) ? [cancel] : []),
 };
 
 function seeking([options]: OperationArguments): readonly RequestedCommand[] {
@@ -445,7 +445,7 @@ export const remoteEventScopeSignatures: CallSignatures<
   nack: takesArguments({
     delivery: shapes.delivery,
     error: optional(anyValue),
-    options: optional(nackOptions),
+    options: optional(nackOptionsShape),
   }),
   postpone: takesArguments({ delivery: shapes.delivery, delayMs: number }),
 };

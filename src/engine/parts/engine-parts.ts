@@ -5,7 +5,7 @@ import type { FileWriter } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import type { DiskSpace } from "../../shard/disk-reserve.ts";
 import type { FollowerRows } from "../../shard/follower-shard.ts";
-import type { LeaderParts } from "../../shard/shard-options.ts";
+import type { LeaderShardOptions } from "../../shard/shard-options.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { SpillFiles } from "../common/spill-files.ts";
@@ -37,7 +37,7 @@ export interface EngineParts {
    * The leadership state of a cluster node. If it is set, closing the engine leaves the base tree
    * open.
    */
-  readonly leading?: LeaderParts | undefined;
+  readonly leading?: LeaderShardOptions | undefined;
   /** The file that records events in progress for crash recovery, if there is one. */
   readonly marks?: FileWriter | undefined;
   /** True if the caller owns the base tree, so that the engine must not close it. */

@@ -7,7 +7,7 @@ import { FollowerShard } from "../../shard/follower-shard.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { Documents } from "../documents/documents.ts";
-import type { ScopedEvents } from "../events/events-service.ts";
+import type { NamespaceEventsApi } from "../events/events-service.ts";
 import type { NamespaceKeysOptions } from "../library/namespace-keys.ts";
 import { transactionScope } from "../library/transaction-scope.ts";
 import { bindingAccessRequests, backgroundWorkDenial } from "../operations/binding-permissions.ts";
@@ -57,7 +57,7 @@ import type { RunningParts } from "./start-shard.ts";
 interface ServicesHost {
   readonly shards: OtherShards | undefined;
   series(database: string): SeriesApi;
-  eventsOf(namespace: string): ScopedEvents;
+  eventsOf(namespace: string): NamespaceEventsApi;
 }
 
 export class EngineServices {

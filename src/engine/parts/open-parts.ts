@@ -7,8 +7,8 @@ import type { ShardOptions } from "../../shard/shard-options.ts";
 import { allSettledOrThrow } from "../common/all-settled-or-throw.ts";
 import { readShardIdentity } from "../layout/rows.ts";
 import type { EngineParts } from "./engine-parts.ts";
-import type { FireLag } from "../events/fire-lag.ts";
-import { eventsModelListener } from "../events/model-listener.ts";
+import type { DeliveryLagStats } from "../events/fire-lag.ts";
+import { createEventsModelListener } from "../events/model-listener.ts";
 import { ThrottledWarnings } from "../common/throttled-warnings.ts";
 import { topicDefaults } from "../common/settings.ts";
 
@@ -60,13 +60,17 @@ export function shardOptions(parts: EngineParts): ShardOptions {
   };
 }
 
-export function openEvents(shard: Shard, parts: EngineParts, fireLag: FireLag): EventsModel {
+export function openEvents(
+  shard: Shard,
+  parts: EngineParts,
+  fireLag: DeliveryLagStats,
+): EventsModel {
   const { settings, clock, random, marks, leading } = parts;
   return new EventsModel({
     shard,
     clock,
     random,
-    listener: eventsModelListener(parts, fireLag),
+    listener: createEventsModelListener(parts, fireLag),
     topicDefaults: topicDefaults(settings),
     tickMs: settings.tickMs,
     wheelSize: settings.wheelSize,

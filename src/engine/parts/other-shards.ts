@@ -1,7 +1,7 @@
 /** The engine's interface to the other shards of its database, which sharding/ implements. */
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventCounts } from "../events/event-counts.ts";
-import type { ScopedEvents } from "../events/events-service.ts";
+import type { NamespaceEventsApi } from "../events/events-service.ts";
 import type { AllKeysApi } from "../keys/all-keys-api.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
@@ -26,7 +26,7 @@ export interface OtherShards {
 
 export interface ShardedTopics {
   /** The events API that routes each call to the shards that own its topic. */
-  readonly events: ScopedEvents;
+  readonly events: NamespaceEventsApi;
   counts(): Promise<EventCounts>;
   isAway(topic: TopicRef): boolean;
 }

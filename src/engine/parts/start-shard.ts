@@ -4,7 +4,7 @@ import { TimerlessClock } from "../../ports/timerless-clock.ts";
 import { FollowerLog, FollowerShard } from "../../shard/follower-shard.ts";
 import { Shard } from "../../shard/shard.ts";
 import type { EngineParts, FollowerEngineParts } from "./engine-parts.ts";
-import { FireLag } from "../events/fire-lag.ts";
+import { DeliveryLagStats } from "../events/fire-lag.ts";
 import { warnIfClockBehind } from "./warn-if-clock-behind.ts";
 import { closeEngineParts, openEvents, shardOptions } from "./open-parts.ts";
 import { StartingLease } from "./starting-lease.ts";
@@ -12,7 +12,7 @@ import { StartingLease } from "./starting-lease.ts";
 export interface RunningParts {
   readonly shard: Shard;
   readonly model: EventsModel;
-  readonly fireLag: FireLag;
+  readonly fireLag: DeliveryLagStats;
   /** A follower's separate view of the shard for keys, ordered maps, namespaces and users. */
   readonly keysShard?: Shard;
 }
@@ -45,7 +45,7 @@ async function recoverAndBuild<T>(
   metrics.observe("recovery", clock.monotonic() - started);
   const start = (): T => {
     parts.log.onSync((durationMs) => metrics.observe("logSync", durationMs));
-    const fireLag = new FireLag();
+    const fireLag = new DeliveryLagStats();
     const model = openEvents(shard, parts, fireLag);
     model.start();
     return build({ shard, model, fireLag });
@@ -71,7 +71,7 @@ export function followShard({ rows, clock: queryClock, ...given }: FollowerEngin
   const none = { release, freeBytes: async () => 0 };
   const parts = { ...given, ...none, clock, queryClock, log, isBaseLent: true };
   const shard = FollowerShard.follow(rows, clock);
-  const fireLag = new FireLag();
+  const fireLag = new DeliveryLagStats();
   const model = openEvents(shard, parts, fireLag);
   model.rebuild(shard.tip);
   const keysShard = FollowerShard.follow(rows, clock);

@@ -10,9 +10,9 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import {
-  jsonValue,
+  encodeJsonRowValue,
   prefixEnd,
-  readJson,
+  decodeJsonRowValue,
   readWebhookKey,
   webhookKey,
   webhookPrefix,
@@ -215,7 +215,7 @@ export class Webhooks {
         headers: request.headers,
         user: request.user,
       };
-      tx.put(webhookKey(topic.id, group.name), jsonValue(row));
+      tx.put(webhookKey(topic.id, group.name), encodeJsonRowValue(row));
       tx.onDurable(() => this.#reconcile());
       const isMade = old === undefined && request.secret === undefined;
       return { ...this.#infoOf({ group, namespace, row }), secret: isMade ? secret : undefined };
@@ -259,7 +259,7 @@ export class Webhooks {
       const group = topic && model.groups.of(topic).get(name);
       const namespace = topic && namespaceName(topic.namespaceId);
       if (group === undefined || namespace === undefined) return [];
-      return [{ group, namespace, row: readJson<WebhookRow>(value) }];
+      return [{ group, namespace, row: decodeJsonRowValue<WebhookRow>(value) }];
     });
   }
 
@@ -347,8 +347,8 @@ export class Webhooks {
       const stored = tx.get(key);
       // Ignore the 410 Gone response if the webhook was changed or deleted after the request was
       // sent.
-      if (stored === undefined || !jsonValue(row).equals(stored)) return;
-      tx.put(key, jsonValue({ ...row, gone: true }));
+      if (stored === undefined || !encodeJsonRowValue(row).equals(stored)) return;
+      tx.put(key, encodeJsonRowValue({ ...row, gone: true }));
     });
     this.#reconcile();
   }

@@ -8,10 +8,10 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { PermanentError } from "../../base/permanent-error.ts";
-import { checkId } from "../../engine/events/batch-queries.ts";
+import { checkIdFormat } from "../../engine/events/batch-queries.ts";
 import type { EventDelivery } from "../../engine/events/events-api.ts";
 import type { DatabaseClock } from "../../engine/library/database-api.ts";
-import { HELD_EVENT_DUE_TIME } from "../../models/events/messages/schedule-time.ts";
+import { INDEFINITE_DUE_TIME } from "../../models/events/messages/schedule-time.ts";
 import { afterPromises } from "../../ports/machine-time.ts";
 import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
 import { resolveAll, andThen } from "../job-store.ts";
@@ -21,7 +21,7 @@ import type { FlowHost, StepPlan } from "./flow.ts";
 import { createFlow } from "./flow.ts";
 import type { RunHistory } from "./run-history.ts";
 import type { RunRef, StepRecord } from "./run-record.ts";
-import { historyLimits, resumeEvent, runName } from "./run-record.ts";
+import { historyLimits, createResumeEvent, formatRunLabel } from "./run-record.ts";
 import { StepError } from "./step-error.ts";
 import { StepRunner } from "./step-runner.ts";
 
@@ -31,7 +31,7 @@ import { StepRunner } from "./step-runner.ts";
 const POLL_MS_MIN = 250;
 const POLL_SHARE = 0.1;
 
-export interface WorkflowExecutionParts {
+export interface WorkflowExecutionDependencies {
   readonly store: JobStore;
   readonly history: RunHistory;
   readonly event: EventDelivery;
@@ -40,7 +40,9 @@ export interface WorkflowExecutionParts {
   isClosing(): boolean;
 }
 
-export type RunOutcome = { readonly result: string | undefined } | { readonly error: unknown };
+export type WorkflowRunOutcome =
+  | { readonly result: string | undefined }
+  | { readonly error: unknown };
 
 interface PendingStep {
   resolve(value: unknown): void;
@@ -48,20 +50,20 @@ interface PendingStep {
 }
 
 export class WorkflowExecution {
-  readonly #parts: WorkflowExecutionParts;
+  readonly #parts: WorkflowExecutionDependencies;
   readonly #history: RunHistory;
   readonly #runner: StepRunner;
   readonly #names = new Set<string>();
   /** Steps whose promises have not settled, by index. */
   readonly #requested = new Map<number, PendingStep>();
-  #outcome: RunOutcome | undefined;
+  #outcome: WorkflowRunOutcome | undefined;
   #lastSettled = 0;
   #hasChanged = false;
   /** Whether this worker has suspended the run, or is suspending it. */
   #isSuspended = false;
   #wake = (): void => {};
 
-  constructor(parts: WorkflowExecutionParts) {
+  constructor(parts: WorkflowExecutionDependencies) {
     this.#parts = parts;
     this.#history = parts.history;
     this.#runner = new StepRunner({ ...parts, now: this.#now, onChange: this.#changed });
@@ -78,7 +80,9 @@ export class WorkflowExecution {
   };
 
   /** Returns the run's outcome, or undefined if the run was suspended. `call` returns JSON text. */
-  async run(call: (flow: Flow) => Promise<string | undefined>): Promise<RunOutcome | undefined> {
+  async run(
+    call: (flow: Flow) => Promise<string | undefined>,
+  ): Promise<WorkflowRunOutcome | undefined> {
     const { signal } = this.#parts.event;
     const request: FlowHost["request"] = (planOf) => this.#request(planOf);
     call(createFlow(this.#history.run, { now: this.#now, request })).then(
@@ -93,7 +97,7 @@ export class WorkflowExecution {
     }
   }
 
-  async #loop(): Promise<RunOutcome | undefined> {
+  async #loop(): Promise<WorkflowRunOutcome | undefined> {
     const runner = this.#runner;
     const startedAt = this.#now();
     for (;;) {
@@ -140,7 +144,7 @@ export class WorkflowExecution {
   #register(plan: StepPlan): number {
     const history = this.#history;
     const { name, kind } = plan;
-    checkId("Step name", name);
+    checkIdFormat("Step name", name);
     if (this.#names.has(name)) throw repeatedName(plan);
     this.#names.add(name);
     const index = history.indexOf(name) ?? history.steps.length;
@@ -179,7 +183,7 @@ export class WorkflowExecution {
     return true;
   }
 
-  #end(outcome: RunOutcome): void {
+  #end(outcome: WorkflowRunOutcome): void {
     this.#outcome ??= outcome;
     this.#changed();
   }
@@ -211,11 +215,11 @@ export class WorkflowExecution {
       if (!this.#isSuspended) return false;
       const at = runner.hasEndedWaits
         ? tx.now
-        : Math.min(Math.max(runner.nextAt, tx.now), HELD_EVENT_DUE_TIME);
+        : Math.min(Math.max(runner.nextAt, tx.now), INDEFINITE_DUE_TIME);
       const changes = resolveAll<unknown>([
         history.write(tx, { state: at > tx.now ? "waiting" : "running" }),
         tx.events.ack(event),
-        tx.events.publish(resumeEvent(history.run, at), { replace: true }),
+        tx.events.publish(createResumeEvent(history.run, at), { replace: true }),
       ]);
       return andThen(changes, () => true);
     };
@@ -228,12 +232,12 @@ export class WorkflowExecution {
 }
 
 function warnOfLateStep(run: RunRef, { name }: StepPlan): void {
-  const effect = `${runName(run)} began to wait before it reached step "${name}"`;
+  const effect = `${formatRunLabel(run)} began to wait before it reached step "${name}"`;
   const cause = "its function awaits a promise that is no step. Move that work into flow.step()";
   process.emitWarning(`${effect}, which does not run now: ${cause}`, "CronosDB");
 }
 
-function isStepFailure(outcome: RunOutcome): boolean {
+function isStepFailure(outcome: WorkflowRunOutcome): boolean {
   return "error" in outcome && outcome.error instanceof StepError;
 }
 

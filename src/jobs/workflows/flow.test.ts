@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openLibrary, ignoreFailures } from "../../../test/support/library-database.ts";
 import { defineWorkflow } from "./define-workflow.ts";
 import type { Flow } from "./flow-api.ts";
-import { stepKey } from "./flow.ts";
+import { stepIdempotencyKey } from "./flow.ts";
 
 const nothing = (): void => {};
 
@@ -27,7 +27,7 @@ test("a mistake in a step's arguments fails the run, even if errors are caught",
   }
 });
 
-test("stepKey() is distinct for distinct steps, and short enough for an id", () => {
+test("stepIdempotencyKey() is distinct for distinct steps, and short enough for an id", () => {
   const long = "é".repeat(100);
   const names = [
     ["a/b", "c"],
@@ -35,7 +35,7 @@ test("stepKey() is distinct for distinct steps, and short enough for an id", () 
     [long, "1"],
     [long, "2"],
   ] as const;
-  const keys = names.map(([id, step]) => stepKey({ workflow: "w", id }, step));
+  const keys = names.map(([id, step]) => stepIdempotencyKey({ workflow: "w", id }, step));
   assert.equal(new Set(keys).size, 4);
   for (const key of keys) assert.match(key, /^[!-~]{1,128}$/);
 });

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { types } from "node:util";
 import { checkShape, fields, func, number, optional, text } from "../../engine/common/shape.ts";
-import { checkId } from "../../engine/events/batch-queries.ts";
+import { checkIdFormat } from "../../engine/events/batch-queries.ts";
 import { checkDelay } from "../../engine/events/check-delay.ts";
 import type { Retry } from "../../engine/events/results-api.ts";
 import type { RemoteTransaction } from "../../engine/library/async-transaction-api.ts";
@@ -14,7 +14,7 @@ import { workflowShape } from "../job-arguments.ts";
 import type { SchemaCheck } from "../json-values.ts";
 import { toJson } from "../json-values.ts";
 import type { Flow, StepRun, WaitOptions } from "./flow-api.ts";
-import type { NewRun } from "./run-changes.ts";
+import type { NewWorkflowRun } from "./run-changes.ts";
 import type { RunRef } from "./run-record.ts";
 
 /** A step as the workflow's code has requested it. */
@@ -23,7 +23,7 @@ export type StepPlan = { readonly name: string } & (
   | { readonly kind: "transact"; readonly retry: Retry; run(tx: RemoteTransaction): unknown }
   | { readonly kind: "sleep"; readonly until: number }
   | { readonly kind: "signal"; readonly signal: string; readonly until?: number }
-  | { readonly kind: "child"; readonly child: NewRun }
+  | { readonly kind: "child"; readonly child: NewWorkflowRun }
 );
 
 export interface FlowHost {
@@ -53,7 +53,7 @@ export function createFlow(parent: RunRef, { now, request }: FlowHost): Flow {
     },
     waitFor: (signal, options = {}) => {
       return request(() => {
-        checkId("flow.waitFor() signal", signal);
+        checkIdFormat("flow.waitFor() signal", signal);
         checkShape(waitOptions, options, "flow.waitFor() options");
         const { name = signal, timeoutMs = Infinity } = options;
         const plan = { kind: "signal", name, signal } as const;
@@ -66,8 +66,9 @@ export function createFlow(parent: RunRef, { now, request }: FlowHost): Flow {
         checkShape(workflowShape, workflow, "flow.child() workflow");
         const child = {
           workflow: workflow.name,
-          id: stepKey(parent, name),
-          input: toJson(workflowInputCheck(workflow).field, input, RESULT_BYTES_MAX) ?? "null",
+          id: stepIdempotencyKey(parent, name),
+          input:
+            toJson(workflowInputSchemaCheck(workflow).field, input, RESULT_BYTES_MAX) ?? "null",
           retentionMs: workflow.retentionMs,
           parent,
         };
@@ -77,7 +78,7 @@ export function createFlow(parent: RunRef, { now, request }: FlowHost): Flow {
   };
 }
 
-export function workflowInputCheck({
+export function workflowInputSchemaCheck({
   name,
   schema,
 }: Workflow<unknown, unknown>): SchemaCheck<unknown> {
@@ -87,7 +88,7 @@ export function workflowInputCheck({
 /**
  * Returns a key that identifies a step within its namespace. It is ASCII, for use in HTTP headers.
  */
-export function stepKey({ workflow, id }: RunRef, step: string): string {
+export function stepIdempotencyKey({ workflow, id }: RunRef, step: string): string {
   const key = [workflow, id, step].map(encodeURIComponent).join("/");
   if (key.length <= ID_CHARACTERS_MAX) return key;
   const hash = createHash("sha256").update(key).digest("hex").slice(0, 32);

@@ -8,17 +8,17 @@ import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
 import { resolveAll, andThen } from "../job-store.ts";
 import {
   runEndTimes,
-  failureFields,
+  failureFieldsToUnset,
   historyLimits,
   workflowStorageName,
   isRunUnfinished,
-  resumeEvent,
-  RETENTION_MS_DEFAULT,
-  runName,
+  createResumeEvent,
+  RUN_RETENTION_MS_DEFAULT,
+  formatRunLabel,
 } from "./run-record.ts";
 import type { RunRecord, RunRef, SignalRecord } from "./run-record.ts";
 
-export interface NewRun extends RunRef {
+export interface NewWorkflowRun extends RunRef {
   readonly input: string;
   readonly retentionMs: number | undefined;
   readonly parent?: RunRef;
@@ -28,14 +28,14 @@ export function runsBucket(tx: JobTransaction, run: Pick<RunRef, "workflow">) {
   return tx.bucket<RunRecord>(workflowStorageName(run));
 }
 
-export function newRunRecord(run: NewRun, now: number): Omit<RunRecord, "_id"> {
-  const { input, retentionMs = RETENTION_MS_DEFAULT } = run;
+export function newRunRecord(run: NewWorkflowRun, now: number): Omit<RunRecord, "_id"> {
+  const { input, retentionMs = RUN_RETENTION_MS_DEFAULT } = run;
   const history = { steps: [], signals: [], revision: 0, claims: 0 };
   return { state: "running", input, createdAt: now, retentionMs, ...history };
 }
 
 /** Starts a run. Returns false if a run with this id already exists. */
-export function startRun(tx: JobTransaction, run: NewRun): Awaitable<boolean> {
+export function startRun(tx: JobTransaction, run: NewWorkflowRun): Awaitable<boolean> {
   const { parent } = run;
   const $setOnInsert = { ...newRunRecord(run, tx.now), ...(parent && { parent }) };
   const stored = runsBucket(tx, run).updateOne({ _id: run.id }, { $setOnInsert }, { upsert: true });
@@ -43,7 +43,7 @@ export function startRun(tx: JobTransaction, run: NewRun): Awaitable<boolean> {
     if (matched > 0) return false;
     // Bypass the topic's deduplication, because only the run's stored document decides whether the
     // run is new.
-    const published: unknown = tx.events.publish(resumeEvent(run), { replace: true });
+    const published: unknown = tx.events.publish(createResumeEvent(run), { replace: true });
     return andThen(published, () => true);
   });
 }
@@ -52,7 +52,7 @@ export function startRun(tx: JobTransaction, run: NewRun): Awaitable<boolean> {
  * Starts a child run, replacing any run with its id. A step starts its child only once, so such a
  * run must belong to an expired parent.
  */
-export async function startChild(tx: JobTransaction, child: NewRun): Promise<void> {
+export async function startChild(tx: JobTransaction, child: NewWorkflowRun): Promise<void> {
   if (await startRun(tx, child)) return;
   await cancelRun(tx, child);
   await runsBucket(tx, child).deleteOne({ _id: child.id });
@@ -112,7 +112,7 @@ function wakeRun(tx: JobTransaction, run: RunRef): Awaitable<unknown> {
   const woken = runsBucket(tx, run).updateOne(waiting, { $set: { state: "running" } });
   return andThen(woken, ({ matched }): unknown => {
     // The run's timer may just have fired, so do not replace an event that a worker has taken.
-    return matched > 0 && tx.events.publish(resumeEvent(run), { replace: "unless-running" });
+    return matched > 0 && tx.events.publish(createResumeEvent(run), { replace: "unless-running" });
   });
 }
 
@@ -148,10 +148,10 @@ export async function retryRun(store: JobStore, run: RunRef): Promise<boolean> {
   const redriven = await events.redriveDeadLetters({ topic, ids: [run.id] }).catch(zeroIfNotFound);
   const isChanged = await store.transact(async (tx) => {
     const unchanged = { _id: run.id, revision: record.revision, state: record.state };
-    const update = { $set: { state: "running" }, $unset: failureFields } as const;
+    const update = { $set: { state: "running" }, $unset: failureFieldsToUnset } as const;
     const { matched } = await runsBucket(tx, run).updateOne(unchanged, update);
     if (matched > 0 && redriven === 0) {
-      await tx.events.publish(resumeEvent(run), { replace: "unless-running" });
+      await tx.events.publish(createResumeEvent(run), { replace: "unless-running" });
     }
     return matched > 0;
   });
@@ -164,12 +164,12 @@ export function zeroIfNotFound(error: unknown): 0 {
 }
 
 function unknownRun(run: RunRef): CronosError {
-  return new CronosError("NOT_FOUND", `${runName(run)} does not exist, or has expired`);
+  return new CronosError("NOT_FOUND", `${formatRunLabel(run)} does not exist, or has expired`);
 }
 
 function checkSignals(run: RunRef, signals: readonly SignalRecord[]): void {
   const bytes = signals.reduce((sum, { data }) => sum + Buffer.byteLength(data), 0);
   if (signals.length <= historyLimits.signals && bytes <= historyLimits.bytes) return;
   const limit = `${historyLimits.signals} signals with ${historyLimits.bytes} bytes in total`;
-  throw new CronosError("TOO_LARGE", `${runName(run)} cannot receive more than ${limit}`);
+  throw new CronosError("TOO_LARGE", `${formatRunLabel(run)} cannot receive more than ${limit}`);
 }

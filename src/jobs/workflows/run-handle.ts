@@ -4,15 +4,15 @@
  */
 import { JobError } from "../job-error.ts";
 import { JobHandle } from "../job-handle.ts";
-import type { Abortable } from "../job-handle.ts";
+import type { AbortSignalOptions } from "../job-handle.ts";
 import type { JobStore } from "../job-store.ts";
 import { fromJson } from "../json-values.ts";
 import { retryUntilAvailable } from "../until-available.ts";
 import { cancelRun } from "./run-changes.ts";
 import type { RunRecord, RunRef } from "./run-record.ts";
-import { workflowStorageName, runName } from "./run-record.ts";
+import { workflowStorageName, formatRunLabel } from "./run-record.ts";
 
-export class RunHandle<Out> extends JobHandle<Out> {
+export class WorkflowRunHandle<Out> extends JobHandle<Out> {
   readonly #store: JobStore;
   readonly #run: RunRef;
 
@@ -22,8 +22,8 @@ export class RunHandle<Out> extends JobHandle<Out> {
     this.#run = run;
   }
 
-  override async result(options: Abortable = {}): Promise<Out> {
-    const name = runName(this.#run);
+  override async result(options: AbortSignalOptions = {}): Promise<Out> {
+    const name = formatRunLabel(this.#run);
     const projection = { state: 1, result: 1, error: 1, stack: 1, revision: 1 } as const;
     const read = () => {
       const runs = this.#store.data().bucket<RunRecord>(workflowStorageName(this.#run));

@@ -11,7 +11,12 @@ import type { AnyDocument } from "../../engine/documents/library/document-types.
 import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
 import { andThen } from "../job-store.ts";
 import type { RunRecord, RunRef, SignalRecord, StepRecord } from "./run-record.ts";
-import { historyLimits, workflowStorageName, isRunUnfinished, runName } from "./run-record.ts";
+import {
+  historyLimits,
+  workflowStorageName,
+  isRunUnfinished,
+  formatRunLabel,
+} from "./run-record.ts";
 
 export type StepOutcome = Pick<StepRecord, "result" | "error" | "stack" | "received">;
 
@@ -19,7 +24,7 @@ type Fields = Partial<RunRecord>;
 type Source = Pick<JobTransaction, "bucket">;
 
 /** Thrown when the run has been cancelled, or claimed by another worker. */
-export class RunTakenError extends Error {
+export class RunOwnershipLostError extends Error {
   override name = "RunTakenError";
 }
 
@@ -148,8 +153,10 @@ export class RunHistory {
     }
   }
 
-  #taken(): RunTakenError {
-    return new RunTakenError(`${runName(this.run)} was cancelled, or another worker has it`);
+  #taken(): RunOwnershipLostError {
+    return new RunOwnershipLostError(
+      `${formatRunLabel(this.run)} was cancelled, or another worker has it`,
+    );
   }
 }
 

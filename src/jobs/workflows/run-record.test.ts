@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkWorkflowName, errorFields, historyLimits } from "./run-record.ts";
+import { checkWorkflowName, toStoredErrorFields, historyLimits } from "./run-record.ts";
 import { StepError } from "./step-error.ts";
 
-test("errorFields() truncates a step's error, and keeps the step's own stack", () => {
-  const { error, stack = "" } = errorFields(new Error("😀".repeat(10_000)));
+test("toStoredErrorFields() truncates a step's error, and keeps the step's own stack", () => {
+  const { error, stack = "" } = toStoredErrorFields(new Error("😀".repeat(10_000)));
   assert.ok(error.isWellFormed() && error.length <= historyLimits.errorCharacters);
   assert.ok(stack.isWellFormed() && stack.length <= historyLimits.stackCharacters);
   const fields = { error: 'Step "a" failed: No', stack: "there" };
-  assert.deepEqual(errorFields(new StepError("a", "No", "there")), fields);
+  assert.deepEqual(toStoredErrorFields(new StepError("a", "No", "there")), fields);
 });
 
 test("checkWorkflowName() rejects names that are invalid for a bucket", () => {

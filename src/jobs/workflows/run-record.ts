@@ -19,7 +19,7 @@ import type { WorkflowState, WorkflowStep } from "../../engine/library/workflows
 import { StepError } from "./step-error.ts";
 
 export const WORKFLOW_PREFIX = "workflow.";
-export const RETENTION_MS_DEFAULT = 7 * 86_400_000;
+export const RUN_RETENTION_MS_DEFAULT = 7 * 86_400_000;
 
 /** The limits of a run's document, which is rewritten for each step and must stay below 16 MiB. */
 export const historyLimits = {
@@ -87,7 +87,7 @@ export interface RunRecord {
 }
 
 /** The fields to $unset when a failed run is retried. */
-export const failureFields = {
+export const failureFieldsToUnset = {
   error: "",
   stack: "",
   finishedAt: "",
@@ -106,7 +106,7 @@ export function workflowStorageName({ workflow }: Pick<RunRef, "workflow">): str
   return WORKFLOW_PREFIX + workflow;
 }
 
-export function runName({ workflow, id }: RunRef): string {
+export function formatRunLabel({ workflow, id }: RunRef): string {
   return `Run ${id} of workflow ${workflow}`;
 }
 
@@ -114,7 +114,7 @@ export function isRunUnfinished({ state }: Pick<RunRecord, "state">): boolean {
   return state === "running" || state === "waiting";
 }
 
-export function resumeEvent(run: RunRef, at?: number): AnyEventInput {
+export function createResumeEvent(run: RunRef, at?: number): AnyEventInput {
   const event = {
     topic: workflowStorageName(run),
     id: run.id,
@@ -128,7 +128,7 @@ export function runEndTimes({ retentionMs }: RunRecord, now: number) {
   return { finishedAt: now, expiresAt: new Date(now + retentionMs) };
 }
 
-export function errorFields(thrown: unknown): { error: string; stack?: string } {
+export function toStoredErrorFields(thrown: unknown): { error: string; stack?: string } {
   const own = thrown instanceof StepError ? thrown : undefined;
   const error = own?.message ?? formatErrorSummary(thrown);
   const stack = typeof own?.cause === "string" ? own.cause : formatTruncatedStack(thrown);

@@ -8,18 +8,18 @@ import { isCronosError } from "../../base/errors.ts";
 import { isPermanentError } from "../../base/permanent-error.ts";
 import type { EventDelivery } from "../../engine/events/events-api.ts";
 import type { Retry } from "../../engine/events/results-api.ts";
-import { backoffOf } from "../../models/events/messages/retry-policy.ts";
+import { computeBackoffMs } from "../../models/events/messages/retry-policy.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { JobRun } from "../job-run.ts";
 import type { JobStore, JobTransaction } from "../job-store.ts";
 import { resultToJson } from "../json-values.ts";
 import type { StepPlan } from "./flow.ts";
-import { stepKey } from "./flow.ts";
-import type { NewRun } from "./run-changes.ts";
+import { stepIdempotencyKey } from "./flow.ts";
+import type { NewWorkflowRun } from "./run-changes.ts";
 import { startChild } from "./run-changes.ts";
 import type { RunHistory, StepOutcome } from "./run-history.ts";
-import { RunTakenError } from "./run-history.ts";
-import { errorFields, RETENTION_MS_DEFAULT } from "./run-record.ts";
+import { RunOwnershipLostError } from "./run-history.ts";
+import { toStoredErrorFields, RUN_RETENTION_MS_DEFAULT } from "./run-record.ts";
 
 const ATTEMPTS_DEFAULT = 6;
 const BACKOFF_MS_DEFAULT = 1000;
@@ -29,7 +29,7 @@ const random = new RealRandom();
 
 type PlanOf<Kind extends StepPlan["kind"]> = StepPlan & { readonly kind: Kind };
 
-export interface StepRunnerParts {
+export interface StepRunnerDependencies {
   readonly store: JobStore;
   readonly history: RunHistory;
   readonly event: EventDelivery;
@@ -44,13 +44,13 @@ export class StepRunner {
   readonly #active = new Set<number>();
   /** One function per finished attempt, which records the attempt's outcome in the history. */
   readonly #ended: (() => void)[] = [];
-  readonly #parts: StepRunnerParts;
+  readonly #parts: StepRunnerDependencies;
   readonly #history: RunHistory;
   readonly #aborter = new AbortController();
   /** The name of the `transact` step whose function is running. */
   inTransaction: string | undefined;
 
-  constructor(parts: StepRunnerParts) {
+  constructor(parts: StepRunnerDependencies) {
     this.#parts = parts;
     this.#history = parts.history;
   }
@@ -159,7 +159,7 @@ export class StepRunner {
     try {
       const value = await run({
         id: event.id,
-        key: stepKey(this.#history.run, name),
+        key: stepIdempotencyKey(this.#history.run, name),
         attempt,
         isLastAttempt: attempt >= (retry.attempts ?? ATTEMPTS_DEFAULT),
         signal: this.#aborter.signal,
@@ -190,7 +190,7 @@ export class StepRunner {
       this.#plans.delete(index);
     } catch (error) {
       // An unreachable or full database does not count as a failure of the step.
-      if (error instanceof RunTakenError || isOutage(error)) throw error;
+      if (error instanceof RunOwnershipLostError || isOutage(error)) throw error;
       history.put(index, before);
       this.#fail(index, error, retry);
       await history.save();
@@ -202,8 +202,8 @@ export class StepRunner {
   async #startChildren(children: readonly [number, PlanOf<"child">][]): Promise<void> {
     const { store, history } = this.#parts;
     for (const [index] of children) history.put(index, { ...history.at(index), state: "waiting" });
-    const start = (tx: JobTransaction, child: NewRun): Promise<void> => {
-      const own = child.retentionMs ?? RETENTION_MS_DEFAULT;
+    const start = (tx: JobTransaction, child: NewWorkflowRun): Promise<void> => {
+      const own = child.retentionMs ?? RUN_RETENTION_MS_DEFAULT;
       return startChild(tx, { ...child, retentionMs: Math.max(own, history.record.retentionMs) });
     };
     await store.transact(async (tx) => {
@@ -228,12 +228,19 @@ export class StepRunner {
     const failures = step.failures + 1;
     if (isPermanentError(error) || failures >= (retry.attempts ?? ATTEMPTS_DEFAULT)) {
       this.#history.put(index, { ...step, failures });
-      this.#history.end(index, errorFields(error), now);
+      this.#history.end(index, toStoredErrorFields(error), now);
       this.#plans.delete(index);
       return;
     }
-    const until = now + backoffOf(retry, { failures, defaultMs: BACKOFF_MS_DEFAULT }, random);
-    this.#history.put(index, { ...step, ...errorFields(error), state: "waiting", failures, until });
+    const until =
+      now + computeBackoffMs(retry, { failures, defaultMs: BACKOFF_MS_DEFAULT }, random);
+    this.#history.put(index, {
+      ...step,
+      ...toStoredErrorFields(error),
+      state: "waiting",
+      failures,
+      until,
+    });
   }
 }
 

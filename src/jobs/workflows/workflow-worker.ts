@@ -10,14 +10,14 @@ import { resolveAll } from "../job-store.ts";
 import { parseHandlerInput, payloadText, resultToJson } from "../json-values.ts";
 import { startWorkerWithSetup } from "../prepared-worker.ts";
 import { WorkflowExecution } from "./execution.ts";
-import type { WorkflowExecutionParts, RunOutcome } from "./execution.ts";
-import { workflowInputCheck } from "./flow.ts";
+import type { WorkflowExecutionDependencies, WorkflowRunOutcome } from "./execution.ts";
+import { workflowInputSchemaCheck } from "./flow.ts";
 import { newRunRecord, zeroIfNotFound, notifyParentAndChildren, retryRun } from "./run-changes.ts";
 import { RunHistory } from "./run-history.ts";
 import {
   runEndTimes,
-  errorFields,
-  failureFields,
+  toStoredErrorFields,
+  failureFieldsToUnset,
   workflowStorageName,
   isRunUnfinished,
   RESUME_TAG,
@@ -35,7 +35,7 @@ const CLAIMS_MAX = 20;
 
 type AnyWorkflow = Workflow<unknown, unknown>;
 
-export function workflowWorker(
+export function startWorkflowWorker(
   store: JobStore,
   workflow: AnyWorkflow,
   options: JobWorkOptions,
@@ -91,7 +91,7 @@ async function claim(
   if (live !== undefined) return live;
   const redriven = await take(
     { _id: id, deadLetter: eventPosition(event) },
-    { $unset: failureFields },
+    { $unset: failureFieldsToUnset },
   );
   if (redriven !== undefined) return redriven;
   const record = await runs.findOne({ _id: id });
@@ -110,7 +110,7 @@ async function retryChildren(store: JobStore, { steps, retrySteps }: RunRecord):
   }
 }
 
-async function execute(parts: WorkflowExecutionParts, workflow: AnyWorkflow) {
+async function execute(parts: WorkflowExecutionDependencies, workflow: AnyWorkflow) {
   const { input, claims } = parts.history.record;
   if (claims > CLAIMS_MAX) {
     const cause = "its worker crashed or could not write to the database";
@@ -119,13 +119,16 @@ async function execute(parts: WorkflowExecutionParts, workflow: AnyWorkflow) {
   return new WorkflowExecution(parts).run(async (flow) => {
     const result = await workflow.run(
       flow as never,
-      await parseHandlerInput(input, workflowInputCheck(workflow)),
+      await parseHandlerInput(input, workflowInputSchemaCheck(workflow)),
     );
     return resultToJson(`Result of workflow ${workflow.name}`, result);
   });
 }
 
-async function finish({ store, history, event }: WorkflowExecutionParts, outcome: RunOutcome) {
+async function finish(
+  { store, history, event }: WorkflowExecutionDependencies,
+  outcome: WorkflowRunOutcome,
+) {
   const { record } = history;
   const end = endOf(outcome, history, event);
   const { result, error, stack } = end;
@@ -143,7 +146,11 @@ async function finish({ store, history, event }: WorkflowExecutionParts, outcome
   if ("error" in outcome) throw outcome.error;
 }
 
-function endOf(outcome: RunOutcome, history: RunHistory, event: EventDelivery): Partial<RunRecord> {
+function endOf(
+  outcome: WorkflowRunOutcome,
+  history: RunHistory,
+  event: EventDelivery,
+): Partial<RunRecord> {
   if ("result" in outcome) {
     const { result } = outcome;
     return result === undefined ? { state: "completed" } : { state: "completed", result };
@@ -151,7 +158,7 @@ function endOf(outcome: RunOutcome, history: RunHistory, event: EventDelivery): 
   const retrySteps = stepsToRetry(history.steps, outcome.error);
   return {
     state: "failed",
-    ...errorFields(outcome.error),
+    ...toStoredErrorFields(outcome.error),
     deadLetter: eventPosition(event),
     retrySteps,
   };

@@ -11,7 +11,7 @@ import {
   positiveInt32,
   text,
 } from "../../engine/common/shape.ts";
-import { checkId } from "../../engine/events/batch-queries.ts";
+import { checkIdFormat } from "../../engine/events/batch-queries.ts";
 import type { Handle, JobWorkOptions } from "../../engine/library/jobs-api.ts";
 import type {
   SignalArguments,
@@ -27,13 +27,13 @@ import { fieldOf } from "../../engine/operations/operation.ts";
 import { workflowShape } from "../job-arguments.ts";
 import type { JobStore, JobTransaction } from "../job-store.ts";
 import { andThen } from "../job-store.ts";
-import { checkJson, fromJson, toJson } from "../json-values.ts";
-import { workflowInputCheck } from "./flow.ts";
+import { checkJsonAgainstSchema, fromJson, toJson } from "../json-values.ts";
+import { workflowInputSchemaCheck } from "./flow.ts";
 import { cancelRun, retryRun, signalRun, startRun } from "./run-changes.ts";
-import { RunHandle } from "./run-handle.ts";
+import { WorkflowRunHandle } from "./run-handle.ts";
 import type { RunRecord, RunRef } from "./run-record.ts";
 import { checkWorkflowName, workflowStorageName } from "./run-record.ts";
-import { workflowWorker } from "./workflow-worker.ts";
+import { startWorkflowWorker } from "./workflow-worker.ts";
 
 const workOptions = fields<Pick<JobWorkOptions, "concurrency" | "onFailure">>({
   concurrency: optional(number),
@@ -47,20 +47,20 @@ const runQuery = fields<WorkflowRunQuery>({
 });
 
 /** The workflow operations that run inside a transaction. */
-export const workflowWrites = {
+export const workflowWriteOperations = {
   start(store: JobStore, tx: JobTransaction, ...args: Parameters<WorkflowsScope["start"]>) {
     const [workflow, id, value] = args;
     checkShape(workflowShape, workflow, "workflows.start() workflow");
     const run = runRef(workflow, id);
-    const check = workflowInputCheck(workflow);
+    const check = workflowInputSchemaCheck(workflow);
     const input = toJson(check.field, value, RESULT_BYTES_MAX) ?? "null";
-    const started = andThen(checkJson(input, check, tx.isSync), () => {
+    const started = andThen(checkJsonAgainstSchema(input, check, tx.isSync), () => {
       return startRun(tx, { ...run, input, retentionMs: workflow.retentionMs });
     });
-    return andThen(started, (): Handle<never> => new RunHandle(store, run));
+    return andThen(started, (): Handle<never> => new WorkflowRunHandle(store, run));
   },
   signal(_: JobStore, tx: JobTransaction, ...[workflow, id, name, value]: SignalArguments) {
-    checkId("Signal name", name);
+    checkIdFormat("Signal name", name);
     const data = toJson(`Data of signal "${name}"`, value, RESULT_BYTES_MAX) ?? "null";
     return signalRun(tx, runRef(workflow, id), { name, data, at: tx.now });
   },
@@ -69,22 +69,22 @@ export const workflowWrites = {
   },
 };
 
-export function workflowsApi(store: JobStore): WorkflowsApi {
+export function createWorkflowsApi(store: JobStore): WorkflowsApi {
   return {
     start: async (...args) => {
-      const start = (tx: JobTransaction) => workflowWrites.start(store, tx, ...args);
+      const start = (tx: JobTransaction) => workflowWriteOperations.start(store, tx, ...args);
       // A schema may validate asynchronously, which requires an asynchronous transaction.
       const hasSchema = fieldOf(args[0], "schema") !== undefined;
       return hasSchema ? store.transact(async (tx) => start(tx)) : store.write(start);
     },
-    signal: (...args) => store.write((tx) => workflowWrites.signal(store, tx, ...args)),
-    cancel: (...args) => store.write((tx) => workflowWrites.cancel(store, tx, ...args)),
+    signal: (...args) => store.write((tx) => workflowWriteOperations.signal(store, tx, ...args)),
+    cancel: (...args) => store.write((tx) => workflowWriteOperations.cancel(store, tx, ...args)),
     retry: async (workflow, id) => retryRun(store, runRef(workflow, id)),
-    handle: (workflow, id) => new RunHandle(store, runRef(workflow, id)),
+    handle: (workflow, id) => new WorkflowRunHandle(store, runRef(workflow, id)),
     work: (workflow, options = {}) => {
       checkShape(workflowShape, workflow, "workflows.work() workflow");
       checkShape(workOptions, options, "workflows.work() options");
-      return workflowWorker(store, workflow, options);
+      return startWorkflowWorker(store, workflow, options);
     },
     get: async (workflow, id) => {
       const run = runRef(workflow, id);
@@ -108,7 +108,7 @@ function workflowName(workflow: WorkflowRef): string {
 }
 
 function runRef(workflow: WorkflowRef, id: string): RunRef {
-  checkId("Run id", id);
+  checkIdFormat("Run id", id);
   return { workflow: workflowName(workflow), id };
 }
 

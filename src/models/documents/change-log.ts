@@ -11,7 +11,7 @@ import { readDocument } from "../../bson/read.ts";
 import { Binary } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import type { FinishHandlers } from "../../shard/cross-shard-hooks.ts";
+import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
@@ -234,7 +234,7 @@ export class ChangeLog {
    * The handlers that record a prepared transaction's changes when it finishes. Only then do the
    * changes get their numbers and times.
    */
-  readonly finishers: FinishHandlers = {
+  readonly finishers: PreparedCommitHandlers = {
     change: (tx, bytes) => this.add(tx, [decodeChange(0, bytes)]),
     "unwatched change": (tx, bytes) => this.#noteUnwatched(tx, decodeChange(0, bytes)),
     "unwatched writes": (tx, bytes) => this.addUnwatched(tx, ...decodeWrites(bytes)),

@@ -10,7 +10,11 @@ import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import { sameBytes } from "../../shard/read-refresh.ts";
-import type { CheckedView, TrackedQuery, QueryStates } from "../../shard/transaction.ts";
+import type {
+  ConflictCheckedView,
+  TrackedQuery,
+  ReadAndCommitViews,
+} from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket } from "./bucket.ts";
 import { readBucketTotals } from "./bucket-totals.ts";
@@ -34,12 +38,12 @@ export interface FilteredRead {
 const entryKind = indexEntryPrefix(0).slice(0, 2);
 
 /** Returns a view for finding the documents that match a filter. It works with any plan. */
-export function viewForFilter(view: CheckedView, read: FilteredRead): ReadView {
+export function viewForFilter(view: ConflictCheckedView, read: FilteredRead): ReadView {
   if (view.forQuery === undefined) return view;
   const { bucketId, filter, isCount = false } = read;
   const head = documentRowPrefix(bucketId);
   let mayMatch: ((document: Buffer) => boolean | undefined) | undefined;
-  const affects = (key: Key, states: QueryStates): boolean => {
+  const affects = (key: Key, states: ReadAndCommitViews): boolean => {
     const idKey = key.startsWith(head) ? key.slice(ROW_PREFIX_BYTES) : idKeyInEntry(key, states);
     if (idKey === undefined) return !key.startsWith(entryKind);
     const before = states.before.get(head + idKey);
@@ -53,7 +57,7 @@ export function viewForFilter(view: CheckedView, read: FilteredRead): ReadView {
 }
 
 /** Returns the id key in an index entry, or undefined if `key` is not an entry in either state. */
-function idKeyInEntry(key: Key, { before, after }: QueryStates): Key | undefined {
+function idKeyInEntry(key: Key, { before, after }: ReadAndCommitViews): Key | undefined {
   const value = key.startsWith(entryKind) ? (after.get(key) ?? before.get(key)) : undefined;
   return value && key.slice(idKeyOffset(key, value));
 }
@@ -93,8 +97,8 @@ function cheapPart(node: FilterNode): FilterNode {
  * Returns a view for reading a bucket's document count. The same row stores the total size, whose
  * changes are not conflicts.
  */
-export function viewForCount(view: CheckedView, bucketId: number): ReadView {
-  const affects = (_: Key, { before, after }: QueryStates): boolean => {
+export function viewForCount(view: ConflictCheckedView, bucketId: number): ReadView {
+  const affects = (_: Key, { before, after }: ReadAndCommitViews): boolean => {
     return (
       readBucketTotals(before, bucketId).documents !== readBucketTotals(after, bucketId).documents
     );
@@ -114,7 +118,7 @@ const definitionQuery: TrackedQuery = {
 };
 
 /** Returns a view for reading bucket definitions. */
-export function viewForDefinitions(view: CheckedView): ReadView {
+export function viewForDefinitions(view: ConflictCheckedView): ReadView {
   return view.forQuery?.(definitionQuery) ?? view;
 }
 

@@ -18,25 +18,25 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { SuccessorTracker } from "./publish/successors.ts";
-import { EventResults } from "./results/event-results.ts";
-import { Alarm, monotonicAlarmTime } from "./timing/alarm.ts";
-import { Catalog } from "./topics/catalog.ts";
-import { Consumers } from "./deliveries/consumers.ts";
-import { DeliveryResponses } from "./deliveries/delivery-responses.ts";
+import { EventResultStore } from "./results/event-results.ts";
+import { Alarm, monotonicAlarmTimeSource } from "./timing/alarm.ts";
+import { TopicCatalog } from "./topics/catalog.ts";
+import { ConsumerManager } from "./deliveries/consumers.ts";
+import { DeliveryResponseHandler } from "./deliveries/delivery-responses.ts";
 import { DedupMaintenance } from "./dedup/dedup-maintenance.ts";
 import type { DispatchListener } from "./deliveries/dispatcher.ts";
-import { Dispatcher } from "./deliveries/dispatcher.ts";
-import { EventChanges } from "./changes/event-changes.ts";
+import { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
+import { EventChangeService } from "./changes/event-changes.ts";
 import { EventList } from "./messages/event-list.ts";
 import type { EventLocation } from "./dedup/find-event.ts";
-import { settleAfterCrash } from "./deliveries/crash-recovery.ts";
+import { recoverDeliveriesAfterCrash } from "./deliveries/crash-recovery.ts";
 import type { FiredSpan } from "./topics/due-span.ts";
-import { WorkMarkFile } from "./deliveries/work-mark-file.ts";
+import { CrashMarkerFile } from "./deliveries/work-mark-file.ts";
 import { FiringScheduler } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";
-import { Groups } from "./groups/groups.ts";
-import { Leases } from "./deliveries/leases.ts";
-import { LongReads } from "./topics/long-reads.ts";
+import { GroupRegistry } from "./groups/groups.ts";
+import { LeaseStore } from "./deliveries/leases.ts";
+import { LongReadRunner } from "./topics/long-reads.ts";
 import type { EventsListener } from "./topics/listener.ts";
 import { OpenDeliveries } from "./deliveries/open-deliveries.ts";
 import type { PublisherOptions, PublishOutcome } from "./publish/publish.ts";
@@ -44,23 +44,23 @@ import { Publisher } from "./publish/publish.ts";
 import { findUnindexedEvents, publishReplacing } from "./publish/replacement.ts";
 import type {
   ReplacementResult,
-  ReplacementParts,
+  ReplacementDependencies,
   ReplacementRequest,
 } from "./publish/replacement.ts";
 import type { OccurrenceEvent } from "./schedules/schedule.ts";
 import type { ExtraOccurrence } from "./schedules/schedules.ts";
-import { OverlapCheck } from "./schedules/overlap-check.ts";
+import { ScheduleOverlapChecker } from "./schedules/overlap-check.ts";
 import { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import { RetentionRunner } from "./retention/retention-runner.ts";
 import { cancelledReason, noResponseErrors } from "./groups/unanswered.ts";
 import { deliverySecretKey } from "./topics/rows.ts";
 import type { DeliveryOutcome } from "./deliveries/settler.ts";
-import { DeliverySettler } from "./deliveries/settler.ts";
+import { DeliveryOutcomeWriter } from "./deliveries/settler.ts";
 import { storeRateRefunds } from "./deliveries/start-records.ts";
 import { restoreLostIds } from "./retention/lost-ids.ts";
 import { DedupExpiry } from "./retention/dedup-expiry.ts";
 import type { Partition } from "./topics/partition.ts";
-import { namespaceOf } from "./messages/topic-ref.ts";
+import { topicRefNamespaceId } from "./messages/topic-ref.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "./topics/topic.ts";
 import { EventHistory } from "./history/event-history.ts";
@@ -91,7 +91,7 @@ export interface EventsModelOptions {
 }
 
 /** The events that a publish added to a namespace, as needed for quota checks. */
-export interface StoredEvents {
+export interface PublishQuotaUsage {
   /** The state as the running operation sees it. */
   readonly view: ReadView;
   readonly namespaceId: number;
@@ -103,18 +103,18 @@ export interface StoredEvents {
 }
 
 export class EventsModel implements DerivedState {
-  readonly catalog: Catalog;
-  readonly groups: Groups;
-  readonly dispatcher: Dispatcher;
-  readonly consumers: Consumers;
-  readonly responses: DeliveryResponses;
-  readonly leases: Leases;
-  readonly inWork: WorkMarkFile;
+  readonly catalog: TopicCatalog;
+  readonly groups: GroupRegistry;
+  readonly dispatcher: DeliveryDispatcher;
+  readonly consumers: ConsumerManager;
+  readonly responses: DeliveryResponseHandler;
+  readonly leases: LeaseStore;
+  readonly inWork: CrashMarkerFile;
   readonly dedup: DedupMaintenance;
-  readonly changes: EventChanges;
+  readonly changes: EventChangeService;
   readonly history: EventHistory;
-  readonly results: EventResults;
-  readonly reads: LongReads;
+  readonly results: EventResultStore;
+  readonly reads: LongReadRunner;
   readonly schedules: ScheduleRunner;
   readonly retention: RetentionRunner;
   readonly lifecycle: TopicLifecycle;
@@ -130,14 +130,14 @@ export class EventsModel implements DerivedState {
   /** Called with the number of events that were published to a topic. */
   onPublished: ((topicId: number, events: number) => void) | undefined;
   /** Called in the operation that publishes or reschedules events; may throw to undo it. */
-  onStored: ((events: StoredEvents) => void) | undefined;
+  onStored: ((events: PublishQuotaUsage) => void) | undefined;
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #alarm: Alarm;
   readonly #publisher: Publisher;
   readonly #firing: FiringScheduler;
-  readonly #settler: DeliverySettler;
+  readonly #settler: DeliveryOutcomeWriter;
   readonly #successors: SuccessorTracker;
   readonly #unreachedBytesMax: number | undefined;
 
@@ -149,7 +149,7 @@ export class EventsModel implements DerivedState {
     this.#unreachedBytesMax = options.unreachedBytesMax;
     const wheel = { tickMs: options.tickMs, slots: options.wheelSize };
     this.#alarm = new Alarm(clock, wheel);
-    this.catalog = new Catalog(options.topicDefaults, {
+    this.catalog = new TopicCatalog(options.topicDefaults, {
       onCreated: (topic) => this.#created(topic),
       onRemoved: (topic) => this.#topicRemoved(topic),
       onRemoving: (tx, topic) => this.results.recheckTopic(tx, topic),
@@ -158,7 +158,7 @@ export class EventsModel implements DerivedState {
         this.groups.addPartitions(tx, topic, partitions);
       },
     });
-    this.groups = new Groups(this.catalog, (group) => this.dispatcher.requestPump(group));
+    this.groups = new GroupRegistry(this.catalog, (group) => this.dispatcher.requestPump(group));
     this.dedup = new DedupMaintenance(shard, clock, this.catalog);
     this.#publisher = new Publisher(this.catalog, this.dedup.index, {
       wallNow: () => clock.now(),
@@ -176,12 +176,12 @@ export class EventsModel implements DerivedState {
       alarm: this.#alarm,
       onFired: (partition, spans) => this.#becameFired(partition, spans),
     });
-    this.reads = new LongReads(shard, clock);
-    this.dispatcher = new Dispatcher({
+    this.reads = new LongReadRunner(shard, clock);
+    this.dispatcher = new DeliveryDispatcher({
       shard,
       clock,
       alarm: this.#alarm,
-      timeouts: new Alarm(monotonicAlarmTime(clock), wheel),
+      timeouts: new Alarm(monotonicAlarmTimeSource(clock), wheel),
       open: new OpenDeliveries(options.random),
       listener: this.#dispatchListener(listener),
     });
@@ -192,10 +192,16 @@ export class EventsModel implements DerivedState {
     const parts = { shard, clock, dispatcher: this.dispatcher, alarm: this.#alarm };
     this.#successors = new SuccessorTracker({ ...this, ...parts, open: this.dispatcher.open });
     const results = (this.results = this.#openResults(options));
-    this.#settler = new DeliverySettler({ ...options, ...parts, history, results, onSettled });
-    this.leases = new Leases(parts);
-    this.inWork = new WorkMarkFile(options);
-    this.responses = new DeliveryResponses({ ...this, ...parts, settler: this.#settler });
+    this.#settler = new DeliveryOutcomeWriter({
+      ...options,
+      ...parts,
+      history,
+      results,
+      onSettled,
+    });
+    this.leases = new LeaseStore(parts);
+    this.inWork = new CrashMarkerFile(options);
+    this.responses = new DeliveryResponseHandler({ ...this, ...parts, settler: this.#settler });
     this.consumers = this.#openConsumers(options, onSettled);
     this.retention = new RetentionRunner({
       shard,
@@ -217,8 +223,8 @@ export class EventsModel implements DerivedState {
     shard.attach(this);
   }
 
-  #openChanges(): EventChanges {
-    return new EventChanges({
+  #openChanges(): EventChangeService {
+    return new EventChangeService({
       shard: this.#shard,
       reads: this.reads,
       wallNow: () => this.#clock.now(),
@@ -236,8 +242,13 @@ export class EventsModel implements DerivedState {
     });
   }
 
-  #openResults({ shard, clock, listener, isMeta = () => true }: EventsModelOptions): EventResults {
-    return new EventResults({
+  #openResults({
+    shard,
+    clock,
+    listener,
+    isMeta = () => true,
+  }: EventsModelOptions): EventResultStore {
+    return new EventResultStore({
       ...this.#replacement,
       shard,
       clock,
@@ -250,7 +261,7 @@ export class EventsModel implements DerivedState {
   }
 
   #openSchedules({ shard, clock, listener }: EventsModelOptions): ScheduleRunner {
-    const overlap = new OverlapCheck({
+    const overlap = new ScheduleOverlapChecker({
       clock,
       topicOf: (id) => this.catalog.byId(id),
       groupsOf: (topic) => this.groups.of(topic).values(),
@@ -274,9 +285,9 @@ export class EventsModel implements DerivedState {
     });
   }
 
-  #openConsumers(options: EventsModelOptions, onGroupRemoved: () => void): Consumers {
+  #openConsumers(options: EventsModelOptions, onGroupRemoved: () => void): ConsumerManager {
     const { catalog, groups, dispatcher } = this;
-    return new Consumers({
+    return new ConsumerManager({
       ...options,
       catalog,
       groups,
@@ -333,7 +344,7 @@ export class EventsModel implements DerivedState {
     });
     this.dispatcher.open.key = this.#ensureKey();
     for (const group of this.allGroups()) this.lifecycle.startGroup(group);
-    settleAfterCrash({ ...this, settler: this.#settler }, left, this.#shard.tip);
+    recoverDeliveriesAfterCrash({ ...this, settler: this.#settler }, left, this.#shard.tip);
     this.schedules.start();
     this.dedup.start(this.#shard.tip, this.#unreachedBytesMax);
     restoreLostIds({ ...this, shard: this.#shard }, this.#clock.now());
@@ -395,7 +406,7 @@ export class EventsModel implements DerivedState {
     return findUnindexedEvents(this.#replacement, list, namespaceId);
   }
 
-  get #replacement(): ReplacementParts {
+  get #replacement(): ReplacementDependencies {
     const { catalog, changes } = this;
     const publish = this.publish.bind(this);
     return { catalog, changes, publish, successors: this.#successors, open: this.dispatcher.open };
@@ -479,7 +490,7 @@ export class EventsModel implements DerivedState {
     // Ignore validation errors: the events were valid when first published, perhaps under older
     // rules.
     list.error.fill(0);
-    const namespaceId = namespaceOf(topic);
+    const namespaceId = topicRefNamespaceId(topic);
     const how = { namespaceId, knownIds: "replace", ...place } as const;
     const outcome = this.#publisher.publish(tx, list, how);
     const { pending } = outcome;

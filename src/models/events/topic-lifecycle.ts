@@ -6,22 +6,22 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SuccessorTracker } from "./publish/successors.ts";
-import type { EventResults } from "./results/event-results.ts";
+import type { EventResultStore } from "./results/event-results.ts";
 import type { Alarm } from "./timing/alarm.ts";
-import type { Catalog } from "./topics/catalog.ts";
-import type { Consumers } from "./deliveries/consumers.ts";
+import type { TopicCatalog } from "./topics/catalog.ts";
+import type { ConsumerManager } from "./deliveries/consumers.ts";
 import type { DedupMaintenance } from "./dedup/dedup-maintenance.ts";
-import type { Dispatcher } from "./deliveries/dispatcher.ts";
+import type { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
 import type { FiringScheduler } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";
-import type { Groups } from "./groups/groups.ts";
+import type { GroupRegistry } from "./groups/groups.ts";
 import { isSingleEventDelivery, putLease } from "./deliveries/lease-row.ts";
-import type { Leases } from "./deliveries/leases.ts";
+import type { LeaseStore } from "./deliveries/leases.ts";
 import { RECONNECT_TIMEOUT_MS } from "./deliveries/leases.ts";
 import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { RetentionRunner } from "./retention/retention-runner.ts";
-import { ratesPrefix } from "./topics/rows.ts";
-import type { DeliverySettler } from "./deliveries/settler.ts";
+import { rateWindowsPrefix } from "./topics/rows.ts";
+import type { DeliveryOutcomeWriter } from "./deliveries/settler.ts";
 import { loadPartition } from "./topics/partition-checkpoint.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicRow } from "./topics/topic.ts";
@@ -34,19 +34,19 @@ interface TopicLifecycleParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly alarm: Alarm;
-  readonly catalog: Catalog;
-  readonly groups: Groups;
+  readonly catalog: TopicCatalog;
+  readonly groups: GroupRegistry;
   readonly firing: FiringScheduler;
   readonly successors: SuccessorTracker;
-  readonly dispatcher: Dispatcher;
-  readonly settler: DeliverySettler;
-  readonly leases: Leases;
-  readonly consumers: Consumers;
+  readonly dispatcher: DeliveryDispatcher;
+  readonly settler: DeliveryOutcomeWriter;
+  readonly leases: LeaseStore;
+  readonly consumers: ConsumerManager;
   readonly schedules: ScheduleRunner;
   readonly dedup: DedupMaintenance;
   readonly retention: RetentionRunner;
   readonly history: EventHistory;
-  readonly results: EventResults;
+  readonly results: EventResultStore;
 }
 
 export class TopicLifecycle {
@@ -66,7 +66,7 @@ export class TopicLifecycle {
     const { shard, clock, catalog, groups, dispatcher, settler } = this.#parts;
     settler.flush();
     const out = [...dispatcher.open].filter(({ group }) => group.topic === topic);
-    const leased = new Set(out.filter(outlivesMove));
+    const leased = new Set(out.filter(survivesTopicMove));
     shard.run((tx) => {
       tx.useReserve();
       for (const delivery of leased) putLease(tx, delivery);
@@ -141,7 +141,7 @@ export class TopicLifecycle {
     const { tip } = shard;
     leases.load(tip, group);
     dispatcher.applyLimits(group);
-    const prefix = ratesPrefix(group.topic.id, group.id);
+    const prefix = rateWindowsPrefix(group.topic.id, group.id);
     const stale = group.limiter?.restore(tip, prefix) ?? [];
     if (stale.length > 0) shard.run((tx) => stale.forEach((row) => tx.delete(row)));
   }
@@ -188,6 +188,6 @@ export class TopicLifecycle {
  * Returns whether the delivery stays valid when its topic moves to another shard. A delivery of
  * several events does not, because only this process knows its id.
  */
-export function outlivesMove(delivery: Delivery): boolean {
+export function survivesTopicMove(delivery: Delivery): boolean {
   return isSingleEventDelivery(delivery) && !delivery.isSettling && delivery.heldBackEvents === 0;
 }

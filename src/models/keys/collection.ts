@@ -9,7 +9,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { CheckedView, Transaction } from "../../shard/transaction.ts";
+import type { ConflictCheckedView, Transaction } from "../../shard/transaction.ts";
 import {
   headerBodyOffset,
   COLLECTION_HEADER_BYTES,
@@ -51,7 +51,11 @@ export class Collection {
   /**
    * Opens a collection for reading. Returns undefined if the key does not exist. Throws WRONGTYPE.
    */
-  static read(view: CheckedView, keys: KeyContext, which: KeyAndType): Collection | undefined {
+  static read(
+    view: ConflictCheckedView,
+    keys: KeyContext,
+    which: KeyAndType,
+  ): Collection | undefined {
     const header = readHeader(view, keys, which.key);
     return header && new Collection(keys, which, header);
   }

@@ -7,7 +7,7 @@ import { isInt64 } from "../../base/bigints.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { must } from "../../base/assert.ts";
-import type { RowAssumption, Transaction } from "../../shard/transaction.ts";
+import type { RowPrecondition, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { rowExistsEvenIfCorrupt } from "./damaged-key.ts";
 import { hashFieldCount, keyTypes } from "./header.ts";
@@ -33,8 +33,8 @@ const LONG = 0x80;
  * Setting a field conflicts only if the field's existence changes, because that affects the field
  * count.
  */
-const staysAbsent: RowAssumption = { holds: (row) => row === undefined, mend: () => {} };
-const staysPresent: RowAssumption = { holds: (row) => row !== undefined, mend: () => {} };
+const staysAbsent: RowPrecondition = { holds: (row) => row === undefined, mend: () => {} };
+const staysPresent: RowPrecondition = { holds: (row) => row !== undefined, mend: () => {} };
 
 /** A field and its value. */
 export type Field = readonly [name: Key, value: Buffer];

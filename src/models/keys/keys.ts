@@ -8,7 +8,7 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
-import type { RowAssumption, CheckedView, Transaction } from "../../shard/transaction.ts";
+import type { RowPrecondition, ConflictCheckedView, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { resetDamagedKey } from "./damaged-key.ts";
 import { headerExpiry, headerSize, headerType, writeHeaderStart } from "./header.ts";
@@ -81,7 +81,11 @@ export function notifyKeyChanged(
 }
 
 /** Returns the key's header if it exists and has not expired. */
-export function findHeader(view: CheckedView, keys: KeyContext, key: Key): Uint8Array | undefined {
+export function findHeader(
+  view: ConflictCheckedView,
+  keys: KeyContext,
+  key: Key,
+): Uint8Array | undefined {
   const header = keys.space.header(key);
   const row = view.get(header);
   if (row === undefined || isLive(row, keys.now)) return row;
@@ -90,7 +94,11 @@ export function findHeader(view: CheckedView, keys: KeyContext, key: Key): Uint8
 }
 
 /** Works like findHeader(), and also counts the read as a hit or a miss. */
-export function readHeader(view: CheckedView, keys: KeyContext, key: Key): Uint8Array | undefined {
+export function readHeader(
+  view: ConflictCheckedView,
+  keys: KeyContext,
+  key: Key,
+): Uint8Array | undefined {
   const row = findHeader(view, keys, key);
   countRead(keys, row);
   return row;
@@ -168,11 +176,11 @@ function isLive(row: Uint8Array | undefined, now: number): boolean {
   return expiry === 0 || expiry > now;
 }
 
-function stays(wasThere: boolean, now: number): RowAssumption["holds"] {
+function stays(wasThere: boolean, now: number): RowPrecondition["holds"] {
   return (row) => isLive(row, now) === wasThere;
 }
 
-function typeStays(type: KeyType, now: number): RowAssumption {
+function typeStays(type: KeyType, now: number): RowPrecondition {
   return {
     holds: (row) => row !== undefined && isLive(row, now) && headerType(row) === type,
     // No rows need adjusting at commit. The empty callback still signals that a write depends on
@@ -192,7 +200,7 @@ function replacing(
     readonly seen: Uint8Array | undefined;
     readonly restsOn: WriteDependency;
   },
-): RowAssumption {
+): RowPrecondition {
   const { key, seen, restsOn } = write;
   const was = countOf(seen);
   const expiryWas = seen === undefined ? 0 : headerExpiry(seen);

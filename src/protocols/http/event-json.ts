@@ -31,7 +31,7 @@ import {
 } from "./schema.ts";
 import type { ValueOf } from "./schema.ts";
 import { hiddenPayload } from "../../engine/operations/payload-permissions.ts";
-import { runOutcomes } from "../../models/events/schedules/past-runs.ts";
+import { scheduleRunOutcomes } from "../../models/events/schedules/past-runs.ts";
 
 export const eventIdCharsMax = 128;
 export const topicCharsMax = 255;
@@ -189,7 +189,7 @@ export const StoredScheduleBody = object(
     paused: boolean(),
     nextAt: optional(integer({ description: "The next run; absent after the last one" })),
     runs: integer({ description: "Runs published so far" }),
-    lastRun: optional(object({ at: integer(), outcome: oneOf(runOutcomes) })),
+    lastRun: optional(object({ at: integer(), outcome: oneOf(scheduleRunOutcomes) })),
   },
   { title: "StoredSchedule" },
 );

@@ -11,7 +11,7 @@ import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { FakeEvents } from "../../../test/support/fake-events.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { OpenApiValidator } from "../../../test/support/openapi-validator.ts";
-import { libraryDatabase } from "../../jobs/with-jobs.ts";
+import { createLibraryDatabase } from "../../jobs/with-jobs.ts";
 import { defineWorkflow } from "../../jobs/workflows/define-workflow.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealRandom } from "../../ports/real-random.ts";
@@ -232,7 +232,7 @@ async function backend({ hasWorkflows = false } = {}) {
   const status = async () => ({ isMoving: true, drainedNodes: [], shards: [shard] });
   const shards = { status, change: async () => {} };
   const parts = { seriesKeys, documents, webhooks, users, limits: engine.limits, shards };
-  const library = hasWorkflows ? libraryDatabase(engine) : undefined;
+  const library = hasWorkflows ? createLibraryDatabase(engine) : undefined;
   await library?.workflows.start(
     defineWorkflow("w", async () => {}),
     "r",

@@ -12,7 +12,7 @@ import { must } from "../../base/assert.ts";
 import { getOrCreate, memoize } from "../../base/maps.ts";
 import { isDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { createPerShard } from "../../cluster/links.ts";
+import { createPerShardArray } from "../../cluster/links.ts";
 import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { connectionClosedError } from "../../engine/sessions/call-context.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
@@ -50,7 +50,7 @@ export function relayOf(server: MongoServer): Relay | undefined {
 export class Relay {
   readonly #link: RelayLink;
   /** The clients of other processes, by process and id. */
-  readonly #proxiedClients = createPerShard(() => new Map<number, MongoClient>());
+  readonly #proxiedClients = createPerShardArray(() => new Map<number, MongoClient>());
   readonly #contextIn: (database: string) => CallContext;
 
   constructor(server: MongoServer, link: RelayLink, dispatch: Dispatch) {

@@ -10,7 +10,7 @@ import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts"
 import { KeyLimitError } from "../../models/keys/key-error.ts";
 import { mongoCodeOf, mongoCodes } from "../../mql/mql-error.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { unknownToAborted } from "../../sharding/links/local-shard.ts";
+import { convertUnknownOutcomeToAbort } from "../../sharding/links/local-shard.ts";
 import { isReplyError, ReplyError, TransactionError } from "./reply-error.ts";
 
 /** MongoDB's code for a result of `distinct` above 16 MB. It has no name. */
@@ -55,7 +55,7 @@ export function abortOnFatalError(
   transaction: InteractiveTransaction | undefined,
   error: unknown,
 ): void {
-  if (failsTransaction(error)) transaction?.end(portableError(unknownToAborted(error)));
+  if (failsTransaction(error)) transaction?.end(portableError(convertUnknownOutcomeToAbort(error)));
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Declares the settings for a cluster's NATS account. cluster-settings.ts includes them. */
 import * as z from "zod";
 import { clusterNamePattern, defaultClusterName } from "../../log/jetstream/cluster-name.ts";
-import { LOG_HELD_BYTES_MAX } from "../../shard/flusher.ts";
+import { LOG_RETAINED_BYTES_MAX } from "../../shard/flusher.ts";
 import { booleanCheck, pathCheck, sizeCheck } from "./setting-checks.ts";
 import { formatSize } from "./units.ts";
 
@@ -12,7 +12,7 @@ const url = String.raw`https?://[^\s,@?#]+`;
  * The default size limit of a shard's stream: twice the log that the leader keeps for an absent
  * node.
  */
-export const defaultLogBytesMax = 2 * LOG_HELD_BYTES_MAX;
+export const defaultLogBytesMax = 2 * LOG_RETAINED_BYTES_MAX;
 
 /** Validates a key file's path. Paths appear in messages, so a key given by mistake is rejected. */
 const keyFile = pathCheck.refine((text) => !/SU[A-Z2-7]{56}/.test(text), {

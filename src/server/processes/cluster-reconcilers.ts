@@ -7,7 +7,7 @@ import { reconcileStreams } from "../../cluster/stream-reconciler.ts";
 import type { OpenNode } from "../../engine/open/open-node.ts";
 import { LeaderReconciler } from "../../sharding/leader-reconciler.ts";
 import { ReplicaReconciler } from "../../sharding/replica-reconciler.ts";
-import type { ShardControlParts } from "../../sharding/shard-control.ts";
+import type { ShardControlDependencies } from "../../sharding/shard-control.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import type { ListenContext } from "../server.ts";
 
@@ -15,7 +15,7 @@ export function startClusterReconcilers(
   shards: Shards,
   node: OpenNode,
   { clock, log, config }: Pick<ListenContext, "clock" | "log" | "config">,
-): Pick<ShardControlParts, "leaders" | "replicas"> {
+): Pick<ShardControlDependencies, "leaders" | "replicas"> {
   const process = must(node.process);
   const { replaceAfterMs } = must(config.cluster);
   void reconcileStreams({

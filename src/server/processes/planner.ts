@@ -4,7 +4,7 @@
  */
 import { availableParallelism } from "node:os";
 import { CronosError, toCronosError } from "../../base/errors.ts";
-import { shardsHeldBy } from "../../cluster/assignment.ts";
+import { shardsStoredBy } from "../../cluster/assignment.ts";
 import type { ReplicaAssignment, ReplicaCount } from "../../cluster/assignment.ts";
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
@@ -18,7 +18,7 @@ import {
 } from "../../sharding/placement/plan.ts";
 import type { ShardPlan } from "../../sharding/placement/plan.ts";
 import { planKey, storedShardCount } from "../../engine/layout/rows.ts";
-import { withKeptShards } from "../../sharding/shard-control.ts";
+import { withPeakShardCount } from "../../sharding/shard-control.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -127,7 +127,7 @@ export class ProcessPlanner {
     if (!isNode) return (plan) => withShardCount(withoutCluster(plan), count);
     const { length } = stored.map.owners;
     if (length === 1 && shard.tip.get(planKey) === undefined) {
-      return (plan) => withKeptShards(withShardCount(plan, count), plan);
+      return (plan) => withPeakShardCount(withShardCount(plan, count), plan);
     }
     const text = `The cluster keeps its ${length} shards: use cronosdb cluster add or drain`;
     if (count !== length) log.info({ processes }, text);
@@ -166,7 +166,7 @@ export class ProcessPlanner {
     const planned: PlanMessage = {
       kind: "planned",
       count: processesNeeded(tip),
-      held: shardsHeldBy(assignment, this.#parts.nodeId, processesNeeded(tip)),
+      held: shardsStoredBy(assignment, this.#parts.nodeId, processesNeeded(tip)),
       stored,
       wanted: readShardPlan(tip).map.shards.length,
       isReached,

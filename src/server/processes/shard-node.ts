@@ -1,7 +1,7 @@
 /** Runs a shard other than the meta shard on a cluster node, as its leader or as a follower. */
 import { toCronosError } from "../../base/errors.ts";
-import type { Role } from "../../cluster/cluster-view.ts";
-import type { Leader } from "../../cluster/node-options.ts";
+import type { NodeRole } from "../../cluster/cluster-view.ts";
+import type { LeaderServices } from "../../cluster/node-options.ts";
 import { shardCountOf } from "../../cluster/roster.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { BufferedMetrics } from "../../sharding/topics/topic-loads.ts";
@@ -32,7 +32,7 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
   const warn = (message: string): void => log.warn({}, message);
   let opened: OpenNode | undefined;
   let isStopped = false;
-  const onRole = (role: Role): void => {
+  const onRole = (role: NodeRole): void => {
     log.info({}, `Shard ${shard} is ${role} here`);
     isStopped = role === "stopped";
     opened?.process?.roster.sendHeartbeat();
@@ -74,14 +74,14 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
 }
 
 /**
- * Returns a Leader handle without awaiting `serving`, so that leadership can be given up while the
- * shard still waits for the meta shard.
+ * Returns a LeaderServices handle without awaiting `serving`, so that leadership can be given up
+ * while the shard still waits for the meta shard.
  */
 export function leadShard(
   engine: Pick<Engine, "close">,
   serving: Promise<() => Promise<void>>,
   onFailure: (error: unknown) => void,
-): Leader {
+): LeaderServices {
   let stop: (() => Promise<void>) | undefined;
   let isClosing = false;
   serving.then(

@@ -9,26 +9,29 @@
  */
 import { defaultClusterTimeouts } from "../../cluster/deadlines.ts";
 import { Links } from "../../cluster/links.ts";
-import type { LinksParts, LinkService } from "../../cluster/links.ts";
+import type { LinksDependencies, LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import { followerError } from "../../shard/follower-shard.ts";
+import { leaderOnlyError } from "../../shard/follower-shard.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { ReplicaDocuments, isDocumentRead } from "../documents/replica-documents.ts";
 import { ReplicaTopics, isTopicRead } from "../topics/replica-topics.ts";
 import type { TopicPartitions } from "../topics/replica-topics.ts";
 import { servePoints } from "../points/serve-points.ts";
-import { AllKeys } from "../keys/all-keys.ts";
-import { routedKeys } from "../keys/routed-keys.ts";
+import { CrossShardKeyAdmin } from "../keys/all-keys.ts";
+import { createRoutedKeys } from "../keys/routed-keys.ts";
 import type { WithCoordinator } from "../keys/routed-keys.ts";
-import { routedZMap } from "../keys/routed-zmap.ts";
+import { createRoutedZMap } from "../keys/routed-zmap.ts";
 import { hasReachedMapVersion } from "../../engine/layout/rows.ts";
 import type { OtherShards } from "../../engine/parts/other-shards.ts";
 import { ReplicaKeys } from "./replica-keys.ts";
 
 const readOnlyCalls = /^(?:cop(?:y|ied)|points\.(?:open|ask|release|windows|bytes)$)/;
 
-export type NodeReplicasOptions = Pick<LinksParts, "own" | "network" | "addressOf" | "onFault">;
+export type NodeReplicasOptions = Pick<
+  LinksDependencies,
+  "own" | "network" | "addressOf" | "onFault"
+>;
 
 interface Calls {
   /**
@@ -49,9 +52,9 @@ export class NodeReplicas {
   /** The links are not opened until start(), so callers can still register services on them. */
   constructor(engine: Engine, options: NodeReplicasOptions) {
     const { series, topics, ...own } = engine.shardParts;
-    const refusal: LinksParts["refusal"] = (name, args) => {
+    const refusal: LinksDependencies["refusal"] = (name, args) => {
       const isRead = isTopicRead(name, args) || isDocumentRead(name, args);
-      return isRead || readOnlyCalls.test(name) ? undefined : followerError();
+      return isRead || readOnlyCalls.test(name) ? undefined : leaderOnlyError();
     };
     // Use a dummy shard clock. Links between replicas never cause writes, so they need not exchange
     // the shards' times.
@@ -110,16 +113,16 @@ export class NodeReplicas {
 
   #asShards(): OtherShards {
     const run: WithCoordinator = async (work) => work(this.keys);
-    const keysOf = (namespace: string) => routedKeys(run, namespace);
-    const apart = () => Promise.reject(followerError());
-    const zmapOf = (namespace: string) => routedZMap({ run, apart, namespace });
+    const keysOf = (namespace: string) => createRoutedKeys(run, namespace);
+    const apart = () => Promise.reject(leaderOnlyError());
+    const zmapOf = (namespace: string) => createRoutedZMap({ run, apart, namespace });
     const { events, counts } = this.#topics.readAll();
     const nothing = (): undefined => undefined;
     const unused = { useOwn: nothing, close: nothing };
     return {
       keysOf,
       zmapOf,
-      allKeys: new AllKeys(run),
+      allKeys: new CrossShardKeyAdmin(run),
       spread: (session) => ({ ...unused, transactions: session, keysOf, zmapOf }),
       topics: {
         events,

@@ -7,7 +7,7 @@ import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { Links, LinkService } from "../../cluster/links.ts";
-import { followerError } from "../../shard/follower-shard.ts";
+import { leaderOnlyError } from "../../shard/follower-shard.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { ShardKeyAccess } from "../transactions/coordinator.ts";
 import { keyOperations } from "../transactions/key-operations.ts";
@@ -16,7 +16,7 @@ import type {
   KeyOperation,
   KeyOperationResult,
 } from "../transactions/key-operations.ts";
-import type { ShardParts } from "../links/local-shard.ts";
+import type { LocalShardDependencies } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import { TrialRunner } from "../transactions/prepared-writes.ts";
 import { slotMapKey, noBytes, decodePlacement } from "../../engine/layout/rows.ts";
@@ -34,11 +34,11 @@ interface Calls {
 }
 
 export class ReplicaKeys implements KeyCalls {
-  readonly #parts: ShardParts & { readonly links: Links };
+  readonly #parts: LocalShardDependencies & { readonly links: Links };
   readonly #service: LinkService<Calls>;
   #known = { row: noBytes as Uint8Array, map: decodePlacement(undefined) };
 
-  constructor(parts: ShardParts & { readonly links: Links }) {
+  constructor(parts: LocalShardDependencies & { readonly links: Links }) {
     this.#parts = parts;
     const session = parts.openSession();
     this.#service = parts.links.offer<Calls>("copied keys", {
@@ -74,7 +74,7 @@ export class ReplicaKeys implements KeyCalls {
     name: Name,
     ...args: KeyOperationArguments<Name>
   ): Promise<KeyOperationResult<Name>> {
-    if (isWrite) throw followerError();
+    if (isWrite) throw leaderOnlyError();
     const { version } = this.map;
     return (await this.#service.call(shard, "operate", version, namespace, name, args)) as never;
   }

@@ -22,8 +22,8 @@ import {
 } from "../../models/documents/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { RowMover } from "../moves/row-mover.ts";
-import type { IncomingCopy } from "../moves/row-mover.ts";
-import type { CopyProgress, MovingRows, CopyPiece } from "../moves/row-sender.ts";
+import type { IncomingRowTransfer } from "../moves/row-mover.ts";
+import type { CopyProgress, MovingRowSelection, CopiedRowBatch } from "../moves/row-sender.ts";
 import type { ChangeOutbox } from "./change-outbox.ts";
 import { BucketCopyWriter } from "./copy-writer.ts";
 import type { CopiedDocument } from "./copy-writer.ts";
@@ -117,7 +117,11 @@ export class BucketCopier {
     return bucket;
   }
 
-  #apply(tx: Transaction, { rows }: CopyPiece, { what, source }: IncomingCopy<BucketMoveId>): void {
+  #apply(
+    tx: Transaction,
+    { rows }: CopiedRowBatch,
+    { what, source }: IncomingRowTransfer<BucketMoveId>,
+  ): void {
     this.#find(what);
     const documents: CopiedDocument[] = [];
     for (const [key, value] of rows) {
@@ -134,7 +138,7 @@ export class BucketCopier {
   }
 }
 
-function rowsFor(bucket: Bucket, target: number): MovingRows {
+function rowsFor(bucket: Bucket, target: number): MovingRowSelection {
   const head = documentRowPrefix(bucket.id);
   const layout = must(bucket.placement?.move);
   return {

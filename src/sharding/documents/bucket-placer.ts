@@ -20,7 +20,7 @@ const TRIES_MAX = 5;
 const PAUSE_MS = 500;
 const WAITING_MAX = 1_000;
 
-export interface BucketPlacerParts {
+export interface BucketPlacerDependencies {
   /** Returns the shards that own hash slots both now and in the shard plan. */
   readonly owners: () => readonly number[];
   readonly loadBalancer: LoadBalancer;
@@ -36,11 +36,11 @@ type ChooseLayout = (now: BucketShardLayout) => BucketShardLayout | undefined;
 export class BucketPlacer {
   /** The reason why the last move failed, if it did. */
   problem: string | undefined;
-  readonly #host: BucketMoveHost & BucketPlacerParts;
+  readonly #host: BucketMoveHost & BucketPlacerDependencies;
   #last: Promise<unknown>;
   #waiting = 0;
 
-  constructor(host: BucketMoveHost & BucketPlacerParts) {
+  constructor(host: BucketMoveHost & BucketPlacerDependencies) {
     this.#host = host;
     const interrupted = this.buckets.filter(({ placement }) => placement?.move !== undefined);
     this.#last = cancelBucketMoves(host);

@@ -7,7 +7,7 @@ import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { awaitAllWrites } from "../../base/outcome.ts";
 import { lostResponseError } from "../../cluster/link.ts";
-import { RESTART_MS_MAX } from "../../cluster/links.ts";
+import { RESTART_WAIT_MS_MAX } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
@@ -25,7 +25,7 @@ import { sleep } from "../../ports/sleep.ts";
 import {
   reasonBucketMoved,
   isOutcomeUnknown,
-  unknownToAborted,
+  convertUnknownOutcomeToAbort,
   abortedError,
 } from "../links/local-shard.ts";
 import { invokeDocumentCall, isWriteCall, openNamespaceContext } from "./documents-host.ts";
@@ -33,7 +33,7 @@ import type { DocumentCallName, DocumentResultOf } from "./documents-host.ts";
 import { runOnBucketPart } from "./part-call.ts";
 import type { BucketPartCall } from "./part-call.ts";
 import { currentBucket, BucketPartServer, whenChangesVisible } from "./part-server.ts";
-import type { AddressedCall, BucketPartsHost } from "./part-server.ts";
+import type { RoutedBucketCall, BucketPartsHost } from "./part-server.ts";
 
 const RETRY_MS = 5;
 /**
@@ -217,7 +217,7 @@ export class BucketRoutes {
   async #inTransaction<Name extends DocumentCallName>(
     context: CallContext,
     shard: number,
-    call: AddressedCall<Name>,
+    call: RoutedBucketCall<Name>,
   ): Promise<DocumentResultOf<Name>> {
     const { branches, parts } = this.host;
     const own = must(context.transaction);
@@ -241,7 +241,7 @@ export class BucketRoutes {
       const isDown = this.host.links.linkToken(shard) === undefined;
       const error = isDown
         ? abortedError(`shard ${shard} was not running`)
-        : unknownToAborted(thrown);
+        : convertUnknownOutcomeToAbort(thrown);
       if (isCronosError(error, "CONFLICT")) own.end(error);
       throw error;
     }
@@ -282,6 +282,6 @@ export class BucketRoutes {
   }
 
   #hasTimedOut(since: number): boolean {
-    return this.host.links.isClosed || this.host.clock.monotonic() - since > RESTART_MS_MAX;
+    return this.host.links.isClosed || this.host.clock.monotonic() - since > RESTART_WAIT_MS_MAX;
   }
 }

@@ -10,7 +10,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { readField } from "../../bson/read.ts";
-import { RESTART_MS_MAX, shardDownError } from "../../cluster/links.ts";
+import { RESTART_WAIT_MS_MAX, shardDownError } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { decodeBucket, mergeIndexFlags } from "../../models/documents/bucket.ts";
@@ -55,7 +55,7 @@ interface Calls {
 
 const definitions = bucketDefinitionRange();
 
-export class CatalogCopy {
+export class CatalogReplicator {
   /**
    * Whether any bucket has had a placement since this process started. Only the meta shard sets
    * this.
@@ -109,7 +109,7 @@ export class CatalogCopy {
   async whenCurrent(): Promise<void> {
     const { clock, links } = this.#host;
     for (let ms = 0; !this.isCurrent; ms += POLL_MS) {
-      if (ms >= RESTART_MS_MAX || links.isClosed) throw shardDownError(META_SHARD);
+      if (ms >= RESTART_WAIT_MS_MAX || links.isClosed) throw shardDownError(META_SHARD);
       await sleep(clock, POLL_MS);
     }
   }

@@ -60,7 +60,7 @@ import { openNamespaceContext } from "./documents-host.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { currentBucket } from "./part-server.ts";
 import type { BucketPartCall } from "./part-call.ts";
-import { ShardInputs } from "./shard-inputs.ts";
+import { ShardPipelineInputs } from "./shard-inputs.ts";
 import { readPartsConsistently } from "./snapshot-reads.ts";
 
 /** The maximum number of documents in one write of $merge. */
@@ -134,7 +134,7 @@ class CrossShardPipeline implements PipelineSources {
   readonly #parts;
   readonly #compiled: CompiledAggregate;
   readonly #depth: number;
-  readonly #inputs = new ShardInputs();
+  readonly #inputs = new ShardPipelineInputs();
 
   constructor(host: PipelineHost, context: CallContext, request: Request) {
     const { parts } = host.routes.host;

@@ -36,7 +36,7 @@ import type { Steps } from "../../mql/steps.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import type { DocumentCallName, DocumentRequestOf } from "./documents-host.ts";
 import type { BucketPartCall } from "./part-call.ts";
-import { ShardInputs } from "./shard-inputs.ts";
+import { ShardPipelineInputs } from "./shard-inputs.ts";
 import { needsSnapshots, readPartsIndependently, readPartsConsistently } from "./snapshot-reads.ts";
 
 type Merging = FindRequest & Pick<SplitFind, "merge">;
@@ -192,7 +192,7 @@ export class DividedReads {
     cursors: readonly DocumentCursor[],
     { merge, limit, maxTimeMs }: Merging,
   ): Promise<DocumentCursor> {
-    const inputs = new ShardInputs();
+    const inputs = new ShardPipelineInputs();
     const documents = merge(await inputs.open(cursors));
     const reading = { context, inputs, maxTimeMs, open: () => documents };
     return new StepCursor(new StepReader({ ...this.#routes.host.parts, ...reading }), { limit });

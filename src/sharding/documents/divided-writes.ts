@@ -25,7 +25,7 @@ import { sumOf } from "./divided-reads.ts";
 import type { DividedReads } from "./divided-reads.ts";
 import { transactWithRetries } from "./document-transactions.ts";
 import type { DocumentResultOf } from "./documents-host.ts";
-import type { KeyChangeResult } from "./key-change.ts";
+import type { ShardKeyChangeResult } from "./key-change.ts";
 import { hasChangedDocuments, IdListWrite } from "./listed-writes.ts";
 import type { BucketPartCall } from "./part-call.ts";
 import { needsSnapshots } from "./snapshot-reads.ts";
@@ -219,7 +219,7 @@ export class DividedWrites {
       const inside = { ...target, context: own };
       const leaving = { ...call, mode: "leave", locksNewest: !keepsSnapshot } as const;
       const left: unknown = await routes.send(inside, shard, leaving);
-      const { result, document } = left as KeyChangeResult<DocumentResultOf<Name>>;
+      const { result, document } = left as ShardKeyChangeResult<DocumentResultOf<Name>>;
       if (document === undefined) return result;
       const request = { bucket: bucket.name, documents: [document] };
       const owner = shardOfDocument(placementOf(bucket), document);

@@ -8,7 +8,11 @@ import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
-import { abortToNotRun, reasonProcessDown, abortedError } from "../links/local-shard.ts";
+import {
+  convertAbortToNotRunError,
+  reasonProcessDown,
+  abortedError,
+} from "../links/local-shard.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
@@ -26,7 +30,10 @@ const awaitingRetry = new WeakMap<Session, { coordinator: Coordinator; timer: Ti
  * Returns the begin, commit and rollback calls for one cross-shard transaction of a session on the
  * meta shard.
  */
-export function coordinatedTransaction(host: DocumentsHost, session: Session): TransactionControl {
+export function createCoordinatedTransaction(
+  host: DocumentsHost,
+  session: Session,
+): TransactionControl {
   const kept = awaitingRetry.get(session);
   kept?.timer.cancel();
   awaitingRetry.delete(session);
@@ -102,7 +109,7 @@ export async function transactWithRetries<T>(
         aligns ||= isDoubtful;
         coordinator.rollback();
         const mayPass = isDoubtful || isCronosError(error, "CONFLICT");
-        if (!mayPass || tries === TRIES_MAX) throw abortToNotRun(error);
+        if (!mayPass || tries === TRIES_MAX) throw convertAbortToNotRunError(error);
       }
     }
   } finally {

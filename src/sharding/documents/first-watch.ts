@@ -31,7 +31,7 @@ interface Calls {
   confirm(scope: WatchedScope): void;
 }
 
-export class FirstWatch {
+export class ChangeHistoryStarter {
   readonly #host: BucketPartsHost;
   readonly #outbox: ChangeOutbox;
   readonly #service: LinkService<Calls>;

@@ -15,20 +15,20 @@ import type { ChangeOutbox } from "./change-outbox.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { IdReservations } from "./id-reservations.ts";
 import type { IdReservation } from "./id-reservations.ts";
-import { arrivalLockName } from "./part-snapshots.ts";
-import type { PartSnapshots } from "./part-snapshots.ts";
+import { idInsertLockName } from "./part-snapshots.ts";
+import type { BucketPartSnapshots } from "./part-snapshots.ts";
 
 export interface TransactionAddress extends BranchAddress {
   readonly isIsolated: boolean;
 }
 
-export interface TransactionLookup {
+export interface TransactionalIdLookup {
   readonly address: TransactionAddress;
   readonly bucketId: number;
   readonly rows: readonly Key[];
 }
 
-export interface TransactionLookupReply {
+export interface TransactionalIdLookupReply {
   readonly taken: readonly Key[];
   /**
    * The transaction's change events for the requested documents that this shard no longer has. The
@@ -37,7 +37,7 @@ export interface TransactionLookupReply {
   readonly changes: readonly WrittenDocument[];
 }
 
-type Host = DocumentsHost & { readonly partSnapshots: PartSnapshots };
+type Host = DocumentsHost & { readonly partSnapshots: BucketPartSnapshots };
 
 export class IdLookups {
   readonly #host: Host;
@@ -103,7 +103,7 @@ export class IdLookups {
   find(from: number, rows: readonly Key[], hasYielded = false): MaybePromise<readonly Key[]> {
     const { shard, held } = this.#host;
     const again = () => this.find(from, rows, hasYielded);
-    const footprint = held.isEmpty ? undefined : footprintOf(rows, "reads");
+    const footprint = held.isEmpty ? undefined : footprintOfRows(rows, "reads");
     if (footprint && !held.isFree(footprint)) return held.whenFree(footprint, again);
     // Reading `current` fails if this process is no longer the leader.
     const { current, tip } = shard;
@@ -122,8 +122,8 @@ export class IdLookups {
   /** Reads the rows in the transaction, so that its commit checks that they are still absent. */
   async findInTransaction(
     from: number,
-    lookup: TransactionLookup,
-  ): Promise<TransactionLookupReply> {
+    lookup: TransactionalIdLookup,
+  ): Promise<TransactionalIdLookupReply> {
     const { branches, parts } = this.#host;
     const { address, bucketId, rows } = lookup;
     const transaction = branches.transactionAt(address);
@@ -147,7 +147,7 @@ export class IdLookups {
 
   /** Makes the transaction's commit wait while a read of the bucket takes its snapshots. */
   announceArrival({ process, client, id }: BranchAddress, bucketId: number): void {
-    this.#host.branches.find(process, client)?.hold(arrivalLockName(bucketId, id));
+    this.#host.branches.find(process, client)?.hold(idInsertLockName(bucketId, id));
   }
 
   /**
@@ -167,7 +167,7 @@ export class IdLookups {
   }
 }
 
-export function footprintOf(rows: readonly Key[], use: "reads" | "writes"): RowFootprint {
+export function footprintOfRows(rows: readonly Key[], use: "reads" | "writes"): RowFootprint {
   return new RowFootprint({ [use]: { keys: rows, ranges: [] } });
 }
 

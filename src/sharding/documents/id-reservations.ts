@@ -13,7 +13,7 @@ import { pushToMapList } from "../../base/maps.ts";
 /**
  * The state of a reserved _id. A number means that the shard with that number already has the _id.
  */
-export type IdState = "undecided" | "asking" | "free" | number;
+export type IdReservationState = "undecided" | "asking" | "free" | number;
 
 type ByRow = Map<Key, IdReservation[]>;
 
@@ -43,7 +43,7 @@ export class IdReservations {
 
 export class IdReservation {
   readonly #byRow: ByRow;
-  readonly #states = new Map<Key, IdState>();
+  readonly #states = new Map<Key, IdReservationState>();
   readonly #waiters: (() => void)[] = [];
   #isClosed = false;
 
@@ -58,7 +58,7 @@ export class IdReservation {
   }
 
   /** Returns the state of the row. A new row gets the state `initial`. */
-  add(row: Key, initial: IdState = "undecided"): IdState {
+  add(row: Key, initial: IdReservationState = "undecided"): IdReservationState {
     assert(!this.#isClosed, "A closed reservation must not be used, because it cannot be revoked");
     const state = this.#states.get(row);
     if (state !== undefined) return state;

@@ -16,7 +16,7 @@ import { documentRowKey } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
-export interface KeyChangeResult<Result> {
+export interface ShardKeyChangeResult<Result> {
   readonly result: Result;
   /** The updated document to insert on its new shard, or undefined if no shard key changed. */
   readonly document?: Buffer | undefined;
@@ -31,7 +31,7 @@ export function updateAndLeaveShard<T>(
   place: KeyChangeScope,
   update: (keyChange: ShardKeyChange) => MaybePromise<T>,
   locksDocument = false,
-): MaybePromise<KeyChangeResult<T>> {
+): MaybePromise<ShardKeyChangeResult<T>> {
   const { buckets, context } = place;
   const transaction = must(context.transaction, "A key must change in a transaction");
   const keyChange: ShardKeyChange = {};

@@ -15,7 +15,7 @@ import { invokeDocumentCall } from "./documents-host.ts";
 import type { DocumentCallName, DocumentsHost, DocumentRequestOf } from "./documents-host.ts";
 import { insertOnNewShard, updateAndLeaveShard } from "./key-change.ts";
 import type { SnapshotRequest } from "./part-snapshots.ts";
-import type { InsertContext, UniqueIds } from "./unique-ids.ts";
+import type { InsertContext, UniqueIdEnforcer } from "./unique-ids.ts";
 
 export interface BucketPartCall<Name extends DocumentCallName = DocumentCallName> {
   readonly name: Name;
@@ -47,7 +47,7 @@ export interface BucketPartCall<Name extends DocumentCallName = DocumentCallName
 const undo = new CronosError("CONFLICT", "It was only a trial");
 
 export function runOnBucketPart(
-  host: DocumentsHost & { readonly uniqueIds?: UniqueIds },
+  host: DocumentsHost & { readonly uniqueIds?: UniqueIdEnforcer },
   part: InsertContext,
   call: BucketPartCall,
 ): MaybePromise<unknown> {

@@ -5,7 +5,7 @@
 import { assert, must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { memoize } from "../../base/maps.ts";
-import { createPerShard } from "../../cluster/links.ts";
+import { createPerShardArray } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type {
@@ -24,7 +24,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
 import { RowFootprint } from "../transactions/row-footprint.ts";
 import type { BucketTraffic } from "./bucket-traffic.ts";
-import type { CatalogCopy } from "./catalog-copy.ts";
+import type { CatalogReplicator } from "./catalog-copy.ts";
 import { isWriteCall, openNamespaceContext } from "./documents-host.ts";
 import type { DocumentCallName, DocumentsHost, DocumentResultOf } from "./documents-host.ts";
 import type { TransactionAddress } from "./id-lookups.ts";
@@ -32,8 +32,8 @@ import { runOnBucketPart } from "./part-call.ts";
 import type { BucketPartCall } from "./part-call.ts";
 import { RemoteCursor } from "./remote-cursor.ts";
 import type { RemoteCursorBatch } from "./remote-cursor.ts";
-import type { PartSnapshots } from "./part-snapshots.ts";
-import type { UniqueIds } from "./unique-ids.ts";
+import type { BucketPartSnapshots } from "./part-snapshots.ts";
+import type { UniqueIdEnforcer } from "./unique-ids.ts";
 import { fromWire, decodeWireReply, toWire, encodeWireReply } from "./wire.ts";
 import type { WriteBatches } from "./write-batches.ts";
 
@@ -46,7 +46,7 @@ const BATCH_DOCUMENTS = 5_000;
 const BATCH_BYTES = 1024 * 1024;
 const READERS_MAX = 1_000;
 
-export interface AddressedCall<
+export interface RoutedBucketCall<
   Name extends DocumentCallName = DocumentCallName,
 > extends BucketPartCall<Name> {
   readonly namespace: string;
@@ -68,12 +68,12 @@ interface Calls {
 }
 
 export interface BucketPartsHost extends DocumentsHost {
-  readonly catalog: CatalogCopy;
+  readonly catalog: CatalogReplicator;
   readonly traffic: BucketTraffic;
   readonly batches: WriteBatches;
   /** `uniqueIds` and `partSnapshots` are absent on replicas that serve stale reads. */
-  readonly uniqueIds?: UniqueIds;
-  readonly partSnapshots?: PartSnapshots;
+  readonly uniqueIds?: UniqueIdEnforcer;
+  readonly partSnapshots?: BucketPartSnapshots;
 }
 
 interface OpenCursor {
@@ -88,14 +88,14 @@ export class BucketPartServer {
    * The open cursors of each calling process. The caller limits and expires them together with its
    * local cursors.
    */
-  readonly #cursors = createPerShard(() => new Map<number, OpenCursor>());
+  readonly #cursors = createPerShardArray(() => new Map<number, OpenCursor>());
   /**
    * Returns a cached read context for a namespace. A new session would wait for all writes in
    * flight when it resolves the namespace.
    */
   readonly #readerIn: (namespace: string) => CallContext;
   /** The calls in progress, by process. */
-  readonly #running = createPerShard(() => new Map<number, Interruptions>());
+  readonly #running = createPerShardArray(() => new Map<number, Interruptions>());
   #lastId = 0;
 
   constructor(host: BucketPartsHost) {
@@ -103,7 +103,7 @@ export class BucketPartServer {
     this.#readerIn = memoize(READERS_MAX, (namespace) => openNamespaceContext(host, namespace));
     this.#service = host.links.offer<Calls>("documents", {
       run: (from, id, call) =>
-        encodeWireReply(this.#serve(from, id, fromWire(call) as AddressedCall)),
+        encodeWireReply(this.#serve(from, id, fromWire(call) as RoutedBucketCall)),
       more: (from, cursor) => encodeWireReply(this.#read(from, cursor, BATCH_DOCUMENTS)),
       interrupt: (from, id) => this.#running[from]?.get(id)?.interrupt(),
       close: (from, cursor) => this.#close(from, cursor),
@@ -119,7 +119,7 @@ export class BucketPartServer {
    */
   async call<Name extends DocumentCallName>(
     shard: number,
-    call: AddressedCall<Name>,
+    call: RoutedBucketCall<Name>,
     context: CallContext,
   ): Promise<DocumentResultOf<Name>> {
     const { links } = this.#host;
@@ -156,7 +156,7 @@ export class BucketPartServer {
     throw mqlError("Interrupted", "operation was interrupted");
   }
 
-  async #serve(from: number, id: number, call: AddressedCall): Promise<unknown> {
+  async #serve(from: number, id: number, call: RoutedBucketCall): Promise<unknown> {
     const { links, traffic } = this.#host;
     const isWrite = isWriteCall(call.name) || call.mode === "merge";
     const link = links.linkToken(from);
@@ -198,7 +198,7 @@ export class BucketPartServer {
     return result.finally(() => this.#running[from]?.delete(id));
   }
 
-  #contextOf(from: number, call: AddressedCall, isWrite: boolean): CallContext {
+  #contextOf(from: number, call: RoutedBucketCall, isWrite: boolean): CallContext {
     const { name, namespace, transaction, batch } = call;
     if (batch !== undefined) return this.#host.batches.contextOf(from, batch, namespace);
     const isRead = !isWrite && name !== "aggregate";
@@ -213,7 +213,7 @@ export class BucketPartServer {
     return context;
   }
 
-  #run(from: number, context: CallContext, call: AddressedCall): MaybePromise<unknown> {
+  #run(from: number, context: CallContext, call: RoutedBucketCall): MaybePromise<unknown> {
     const { catalog, held, documents } = this.#host;
     if (call.bucketId === undefined) {
       assert(this.#host.links.own === META_SHARD, "Only the meta shard may route a forwarded call");

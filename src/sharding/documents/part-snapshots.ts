@@ -3,8 +3,8 @@
  * the snapshots of one read show each document exactly once (snapshot-reads.ts).
  *
  * A transaction that brings an _id to a shard has a branch on every shard of the bucket, and holds
- * a lock named by arrivalLockName() on each. A read first *pins* its highest shard, by claiming the
- * whole range of these locks there:
+ * a lock named by idInsertLockName() on each. A read first *pins* its highest shard, by claiming
+ * the whole range of these locks there:
  *
  *   - The highest shard is never the commit-point shard, and must prepare first. So no such
  *     transaction can commit while the pin exists.
@@ -24,7 +24,7 @@ import type { DurableState } from "../../engine/sessions/call-context.ts";
 import { documentsPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
-import type { RowClaim } from "../transactions/held-rows.ts";
+import type { QueuedRowLock } from "../transactions/held-rows.ts";
 import { RowFootprint } from "../transactions/row-footprint.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
@@ -40,16 +40,16 @@ export interface SnapshotRequest {
   readonly pins?: boolean;
 }
 
-export interface PartSnapshot extends DurableState {
+export interface BucketPartSnapshot extends DurableState {
   readonly view: Snapshot;
   /** The time of the oldest change that the snapshot may lack. See unseen-changes.ts. */
   readonly unseenSince: number | undefined;
 }
 
-interface UnusedSnapshot extends PartSnapshot {
+interface UnusedSnapshot extends BucketPartSnapshot {
   readonly reader: number;
   readonly takenAt: number;
-  readonly pin: RowClaim | undefined;
+  readonly pin: QueuedRowLock | undefined;
   readonly timer: Timer;
   readonly waiters: (() => void)[];
 }
@@ -58,7 +58,7 @@ interface Calls {
   drop(id: string): void;
 }
 
-export class PartSnapshots {
+export class BucketPartSnapshots {
   readonly #host: DocumentsHost;
   readonly #service: LinkService<Calls>;
   readonly #unused = new Map<string, UnusedSnapshot>();
@@ -103,7 +103,7 @@ export class PartSnapshots {
    * Returns the snapshot and lets the shard key changes that it has blocked continue. The caller
    * must release the view. Throws if the snapshot was dropped.
    */
-  use(id: string): PartSnapshot {
+  use(id: string): BucketPartSnapshot {
     if (!this.#unused.has(id)) throw snapshotLost();
     const { view, unseenSince, takenAt, index } = this.#remove(id);
     const isOutdated = this.#host.shard.durableIndex > index;
@@ -128,10 +128,10 @@ export class PartSnapshots {
     return Promise.all(ends);
   }
 
-  #pin(bucketId: number): RowClaim {
+  #pin(bucketId: number): QueuedRowLock {
     const { held, links } = this.#host;
     assert(links.own !== META_SHARD, "A pin must be on a shard that prepares");
-    const ranges = [rowRangeOfPrefix(arrivalLockName(bucketId, ""))];
+    const ranges = [rowRangeOfPrefix(idInsertLockName(bucketId, ""))];
     return held.claim(new RowFootprint({ reads: { keys: [], ranges } }));
   }
 
@@ -153,7 +153,7 @@ export class PartSnapshots {
  * Returns the name of the lock that a transaction holds while it adds an _id to a bucket. It is not
  * the key of any row, and includes the transaction id so that transactions do not block each other.
  */
-export function arrivalLockName(bucketId: number, transactionId: string): Key {
+export function idInsertLockName(bucketId: number, transactionId: string): Key {
   return `${documentsPrefix}\xff${keyU32(bucketId)}${transactionId}`;
 }
 

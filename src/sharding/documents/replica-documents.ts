@@ -9,14 +9,14 @@ import type { Engine } from "../../engine/engine.ts";
 import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import { followerError } from "../../shard/follower-shard.ts";
-import { HeldRows } from "../transactions/held-rows.ts";
+import { leaderOnlyError } from "../../shard/follower-shard.ts";
+import { RowLocks } from "../transactions/held-rows.ts";
 import { BucketRoutes } from "./bucket-routes.ts";
 import { BucketTraffic } from "./bucket-traffic.ts";
 import { isWriteCall } from "./documents-host.ts";
 import type { BucketPartCall } from "./part-call.ts";
 import type { BucketPartsHost } from "./part-server.ts";
-import { routedDocumentCalls } from "./routed-calls.ts";
+import { createRoutedDocumentCalls } from "./routed-calls.ts";
 import { WriteBatches } from "./write-batches.ts";
 
 /** Returns whether a call only reads documents, and so is allowed on the links between replicas. */
@@ -41,7 +41,7 @@ export class ReplicaDocuments {
         return true;
       },
     };
-    const idle = { clock, held: new HeldRows(clock), traffic: new BucketTraffic() };
+    const idle = { clock, held: new RowLocks(clock), traffic: new BucketTraffic() };
     const own = { ...shardParts, ...documents.shardParts, ...idle, documents, links, catalog };
     // The fields that the cast leaves out are needed only by transactions, which stale reads do not
     // use.
@@ -49,7 +49,7 @@ export class ReplicaDocuments {
     this.#host = { ...host, batches: new WriteBatches(host) };
     const routes = new BucketRoutes(this.#host);
     if (links.own === META_SHARD && engine.follows)
-      documents.readThrough(routedDocumentCalls(routes, refuse));
+      documents.readThrough(createRoutedDocumentCalls(routes, refuse));
   }
 
   /**
@@ -68,5 +68,5 @@ export class ReplicaDocuments {
 }
 
 function refuse(): never {
-  throw followerError();
+  throw leaderOnlyError();
 }

@@ -13,14 +13,14 @@ import { insertDivided } from "./divided-insert.ts";
 import { DividedReads } from "./divided-reads.ts";
 import { DividedWrites } from "./divided-writes.ts";
 import type { DocumentCallName, DocumentRequestOf, DocumentResultOf } from "./documents-host.ts";
-import { ShardInputs } from "./shard-inputs.ts";
+import { ShardPipelineInputs } from "./shard-inputs.ts";
 import { routePipeline, usesOtherShards } from "./cross-shard-pipeline.ts";
 
 /**
  * `beforeInsert` runs before each insert or upsert, and can create a missing bucket on another
  * shard.
  */
-export function routedDocumentCalls(
+export function createRoutedDocumentCalls(
   routes: BucketRoutes,
   beforeInsert: (context: CallContext, bucket: string) => void,
 ): DocumentCalls {
@@ -67,7 +67,7 @@ export function routedDocumentCalls(
       }
       if (context.isAtomic) throw bucketMovedError(request.bucket);
       const { collation } = compileAggregate(host.parts, context, request).environment;
-      const parts = { ...host.parts, context, maxTimeMs, inputs: new ShardInputs() };
+      const parts = { ...host.parts, context, maxTimeMs, inputs: new ShardPipelineInputs() };
       const open = () => parts.inputs.lazily(() => calls.aggregate(context, request));
       return collectDistinctValues(parts, open, { path, collation });
     },

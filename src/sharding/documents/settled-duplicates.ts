@@ -17,7 +17,7 @@ const LISTED_MAX = 1_000;
  * change that was interrupted after its commit decision leaves the document on both shards until
  * the old shard finishes it.
  */
-export function findSettledDuplicates(viewOf: (shard: number) => ReadView): DuplicateId[] {
+export function findConfirmedDuplicateIds(viewOf: (shard: number) => ReadView): DuplicateId[] {
   const prepared = new Map<number, KeyRangeSet[]>();
   const preparedOn = (shard: number): KeyRangeSet[] => {
     return getOrCreate(prepared, shard, () => {

@@ -12,7 +12,7 @@ const FIRST_DOCUMENTS = 100;
 const BATCH_DOCUMENTS = 5_000;
 const BATCH_BYTES = 1024 * 1024;
 
-export class ShardInputs implements RemoteQueryInputs {
+export class ShardPipelineInputs implements RemoteQueryInputs {
   awaited: Promise<void> | undefined;
   readonly #cursors = new Set<DocumentCursor>();
   #isClosed = false;

@@ -28,22 +28,22 @@ import type { Operation } from "../../shard/operation.ts";
 import { BucketCopier } from "./bucket-copier.ts";
 import { BucketLoads } from "./bucket-loads.ts";
 import { BucketPlacer } from "./bucket-placer.ts";
-import type { BucketPlacerParts } from "./bucket-placer.ts";
+import type { BucketPlacerDependencies } from "./bucket-placer.ts";
 import { BucketRoutes } from "./bucket-routes.ts";
 import { BucketTraffic } from "./bucket-traffic.ts";
-import { CatalogCopy } from "./catalog-copy.ts";
+import { CatalogReplicator } from "./catalog-copy.ts";
 import { ChangeOutbox } from "./change-outbox.ts";
 import { sumOf } from "./divided-reads.ts";
-import { coordinatedTransaction, transactWithRetries } from "./document-transactions.ts";
+import { createCoordinatedTransaction, transactWithRetries } from "./document-transactions.ts";
 import type { DocumentsHost } from "./documents-host.ts";
-import { FirstWatch } from "./first-watch.ts";
+import { ChangeHistoryStarter } from "./first-watch.ts";
 import { IdLookups } from "./id-lookups.ts";
 import { RemoteIndexBuilds } from "./remote-index-builds.ts";
 import { currentBucket } from "./part-server.ts";
 import type { BucketPartsHost } from "./part-server.ts";
-import { PartSnapshots } from "./part-snapshots.ts";
-import { routedDocumentCalls } from "./routed-calls.ts";
-import { UniqueIds } from "./unique-ids.ts";
+import { BucketPartSnapshots } from "./part-snapshots.ts";
+import { createRoutedDocumentCalls } from "./routed-calls.ts";
+import { UniqueIdEnforcer } from "./unique-ids.ts";
 import { WriteBatches } from "./write-batches.ts";
 
 /** A process that does not reply within this time is left out of the metrics. */
@@ -66,29 +66,29 @@ export class ShardedDocuments implements DocumentRouter {
   readonly calls: DocumentCalls;
   /** Only the meta shard has a placer. */
   readonly placer: BucketPlacer | undefined;
-  readonly #host: BucketPartsHost & BucketPlacerParts;
+  readonly #host: BucketPartsHost & BucketPlacerDependencies;
   readonly #routes: BucketRoutes;
   readonly #outbox: ChangeOutbox;
   readonly #lookups: IdLookups;
-  readonly #firstWatch: FirstWatch;
+  readonly #firstWatch: ChangeHistoryStarter;
   readonly #builds: RemoteIndexBuilds;
   readonly #loads: BucketLoads;
   readonly #service: LinkService<Calls>;
 
-  constructor(given: Omit<DocumentsHost, "parts" | "calls"> & BucketPlacerParts) {
+  constructor(given: Omit<DocumentsHost, "parts" | "calls"> & BucketPlacerDependencies) {
     const own = { ...given, ...given.documents.shardParts, traffic: new BucketTraffic() };
-    const host = { ...own, catalog: new CatalogCopy(own), batches: new WriteBatches(own) };
+    const host = { ...own, catalog: new CatalogReplicator(own), batches: new WriteBatches(own) };
     const { links, parts, documents } = (this.#host = host);
     parts.buckets.shard = links.own;
     this.#outbox = new ChangeOutbox(host);
-    const partSnapshots = new PartSnapshots(host);
+    const partSnapshots = new BucketPartSnapshots(host);
     this.#lookups = new IdLookups({ ...host, partSnapshots }, this.#outbox);
-    const uniqueIds = new UniqueIds(host, this.#lookups);
+    const uniqueIds = new UniqueIdEnforcer(host, this.#lookups);
     this.#routes = new BucketRoutes({ ...host, partSnapshots, uniqueIds });
-    this.#firstWatch = new FirstWatch(host, this.#outbox);
+    this.#firstWatch = new ChangeHistoryStarter(host, this.#outbox);
     this.#builds = new RemoteIndexBuilds(host);
     this.#loads = new BucketLoads(host, () => must(this.placer));
-    this.calls = routedDocumentCalls(this.#routes, (context, name) => {
+    this.calls = createRoutedDocumentCalls(this.#routes, (context, name) => {
       if (this.#placesNew(context, name)) documents.createBucket(context, name);
     });
     this.#service = links.offer<Calls>("bucket work", {
@@ -166,7 +166,7 @@ export class ShardedDocuments implements DocumentRouter {
   }
 
   transactionsOf(session: Session): TransactionControl {
-    return this.hasRemoteBuckets ? coordinatedTransaction(this.#host, session) : session;
+    return this.hasRemoteBuckets ? createCoordinatedTransaction(this.#host, session) : session;
   }
 
   creating<T>(context: CallContext, name: string, create: () => T): T {

@@ -33,12 +33,12 @@ import { isInternalError } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import { reasonProcessDown, abortedError } from "../links/local-shard.ts";
 import type { DocumentsHost } from "./documents-host.ts";
-import { footprintOf } from "./id-lookups.ts";
+import { footprintOfRows } from "./id-lookups.ts";
 import type {
   IdLookups,
   TransactionAddress,
-  TransactionLookupReply,
-  TransactionLookup,
+  TransactionalIdLookupReply,
+  TransactionalIdLookup,
 } from "./id-lookups.ts";
 import type { IdReservation } from "./id-reservations.ts";
 import { fromWire, toWire } from "./wire.ts";
@@ -58,7 +58,7 @@ const TRIES_MAX = 1_000;
 
 interface Calls {
   find(rows: readonly Key[]): readonly Key[];
-  findInTransaction(lookup: TransactionLookup): unknown;
+  findInTransaction(lookup: TransactionalIdLookup): unknown;
 }
 
 /** A call that may insert documents on this shard. */
@@ -68,14 +68,14 @@ export interface InsertContext {
   readonly address: TransactionAddress | undefined;
 }
 
-interface Parts {
+interface Dependencies {
   readonly host: DocumentsHost;
   readonly lookups: IdLookups;
   readonly service: LinkService<Calls>;
 }
 
-export class UniqueIds {
-  readonly #parts: Parts;
+export class UniqueIdEnforcer {
+  readonly #parts: Dependencies;
 
   constructor(host: DocumentsHost, lookups: IdLookups) {
     const service = host.links.offer<Calls>(SERVICE, {
@@ -112,11 +112,11 @@ export class UniqueIds {
 
 class IdCheck implements IdUniquenessCheck {
   readonly reservation: IdReservation;
-  readonly #parts: Parts;
+  readonly #parts: Dependencies;
   readonly #call: InsertContext;
   readonly #generated: IdReservation | undefined;
 
-  constructor(parts: Parts, call: InsertContext) {
+  constructor(parts: Dependencies, call: InsertContext) {
     const { transaction } = call.context;
     assert(!transaction === !call.address, "A transaction on a part must have a coordinator");
     this.#parts = parts;
@@ -169,7 +169,7 @@ class IdCheck implements IdUniquenessCheck {
   #askWhenFree(rows: readonly Key[]): Promise<void> {
     const { held } = this.#parts.host;
     if (held.isEmpty || this.#call.address !== undefined) return this.#ask(rows);
-    return held.whenFree(footprintOf(rows, "writes"), () => this.#ask(rows));
+    return held.whenFree(footprintOfRows(rows, "writes"), () => this.#ask(rows));
   }
 
   async #ask(rows: readonly Key[]): Promise<void> {
@@ -206,7 +206,7 @@ class IdCheck implements IdUniquenessCheck {
     throw shardDownError(shard);
   }
 
-  async #findInTransaction(shard: number, lookup: TransactionLookup): Promise<readonly Key[]> {
+  async #findInTransaction(shard: number, lookup: TransactionalIdLookup): Promise<readonly Key[]> {
     const { host, service, lookups } = this.#parts;
     const { context, bucket } = this.#call;
     const { address } = lookup;
@@ -217,7 +217,7 @@ class IdCheck implements IdUniquenessCheck {
       if (host.links.linkToken(shard) === undefined) await host.links.whenUp(shard);
       if (host.links.lacksService(shard, SERVICE)) return [];
       const answer = await service.call(shard, "findInTransaction", lookup);
-      const { taken, changes } = fromWire(answer) as TransactionLookupReply;
+      const { taken, changes } = fromWire(answer) as TransactionalIdLookupReply;
       if (changes.length > 0) {
         const target = { namespace: context.namespace, bucket };
         context.write((tx) => host.parts.buckets.adoptChanges(tx, target, changes));

@@ -6,7 +6,7 @@
 import { must } from "../../base/assert.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { lostResponseError } from "../../cluster/link.ts";
-import { createPerShard } from "../../cluster/links.ts";
+import { createPerShardArray } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { BatchWork } from "../../engine/documents/document-calls.ts";
@@ -41,7 +41,7 @@ export class WriteBatches {
   /** The pending syncs of unacknowledged batches, by session. */
   readonly #unsynced = new Map<object, Promise<void>>();
   /** The contexts of the batches that run on this shard, by calling process and batch id. */
-  readonly #served = createPerShard(() => new Map<number, CallContext>());
+  readonly #served = createPerShardArray(() => new Map<number, CallContext>());
   #lastId = 0;
 
   constructor(host: BatchesHost) {

@@ -5,11 +5,11 @@ import type { AllKeysApi, KeyPrefixScope } from "../../engine/keys/all-keys-api.
 import type { KeySlice, ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
 import { shortenLongName } from "../../models/keys/rows.ts";
 import type { WithCoordinator } from "./routed-keys.ts";
-import { countAcrossShards, sliceAcrossShards, withKeysLocked } from "./several-keys.ts";
+import { countAcrossShards, listKeysAcrossShards, withKeysLocked } from "./several-keys.ts";
 
 const SLICE_KEYS = 256;
 
-export class AllKeys implements AllKeysApi {
+export class CrossShardKeyAdmin implements AllKeysApi {
   readonly #run: WithCoordinator;
 
   constructor(run: WithCoordinator) {
@@ -21,7 +21,7 @@ export class AllKeys implements AllKeysApi {
     { from, take }: { readonly from: Key; readonly take: (key: ListedKey) => KeyScanDecision },
   ): Promise<KeySlice> {
     const request = { prefix, from, limit: SLICE_KEYS };
-    const { keys, next } = await this.#run((each) => sliceAcrossShards(each, { name }, request));
+    const { keys, next } = await this.#run((each) => listKeysAcrossShards(each, { name }, request));
     let level: Key | undefined;
     for (const [scanned, listed] of keys.entries()) {
       if (level !== undefined && listed.key.startsWith(level)) continue;

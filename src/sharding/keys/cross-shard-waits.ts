@@ -13,7 +13,7 @@ import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { wasNotRun } from "../../base/outcome.ts";
-import { createPerShard } from "../../cluster/links.ts";
+import { createPerShardArray } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import type { KeyWait, KeyWaitRequest } from "../../engine/keys/key-waiters.ts";
 import type { Session } from "../../engine/sessions/session.ts";
@@ -83,7 +83,7 @@ export class CrossShardWaits {
   readonly #service: LinkService<Calls>;
   /** The active waits by id, in order of arrival. */
   readonly #waits = new Map<number, Wait>();
-  readonly #watchers = createPerShard(() => new Map<number, KeyWait<unknown>>());
+  readonly #watchers = createPerShardArray(() => new Map<number, KeyWait<unknown>>());
   #lastId = 0;
 
   constructor(host: CoordinatorHost) {

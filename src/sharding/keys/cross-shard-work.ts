@@ -30,7 +30,7 @@ import { WriteOverlay } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
   reasonLocksNeeded,
-  unknownToAborted,
+  convertUnknownOutcomeToAbort,
   reasonSlotsMoved,
   abortedError,
 } from "../links/local-shard.ts";
@@ -38,7 +38,7 @@ import type { Coordinator } from "../transactions/coordinator.ts";
 import { elementsPrefixOfHeader, parseHeaderRowKey } from "../transactions/key-rows.ts";
 import type { RowRequest, RowWrite } from "../transactions/key-rows.ts";
 import { TrialRunner } from "../transactions/prepared-writes.ts";
-import { bodyPrefix, FetchedRows } from "./fetched-rows.ts";
+import { elementsPrefixOfRow, FetchedRows } from "./fetched-rows.ts";
 import { DiscoveredLocks } from "./discovered-locks.ts";
 import type { LockPlan } from "./several-keys.ts";
 
@@ -67,11 +67,11 @@ export interface CrossShardOptions {
 export async function runAcrossShards<T>(
   coordinator: Coordinator,
   { plan, found = new DiscoveredLocks(), session = coordinator.branch.session }: CrossShardOptions,
-  run: (work: CrossShardWork) => Promise<T>,
+  run: (work: CrossShardKeyRunner) => Promise<T>,
 ): Promise<T> {
   const isOwn = !coordinator.isOpen;
   const once = async (): Promise<T> => {
-    const work = new CrossShardWork(coordinator, session, found);
+    const work = new CrossShardKeyRunner(coordinator, session, found);
     const result = await run(work);
     await work.flush({ isLast: isOwn });
     return result;
@@ -86,7 +86,7 @@ export async function runAcrossShards<T>(
   }
 }
 
-export class CrossShardWork {
+export class CrossShardKeyRunner {
   readonly found: DiscoveredLocks;
   readonly rows: FetchedRows;
   readonly #coordinator: Coordinator;
@@ -289,7 +289,7 @@ export class CrossShardWork {
    */
   #ownerOfRow(row: Key): number | undefined {
     if (row.startsWith(countPrefix)) return undefined;
-    const prefix = bodyPrefix(row);
+    const prefix = elementsPrefixOfRow(row);
     if (prefix !== undefined) return this.rows.shardOf(prefix) ?? this.#owners.get(prefix);
     if (!row.startsWith(expiryPrefix)) return must(this.#owners.get(row));
     const { namespaceId, tail } = readExpiryKey(row);
@@ -310,7 +310,7 @@ export class CrossShardWork {
   ): Promise<void> {
     const parts = Array.from(byShard, ([shard, item]) => part(shard, item));
     await allSettledOrThrow(parts).catch((error: unknown) =>
-      this.#coordinator.fail(unknownToAborted(error)),
+      this.#coordinator.fail(convertUnknownOutcomeToAbort(error)),
     );
   }
 }

@@ -23,7 +23,7 @@ import {
   READ_AHEAD_BYTES,
   rowBytes,
 } from "../transactions/key-rows.ts";
-import type { RowReply, RowRequest, RowSpan } from "../transactions/key-rows.ts";
+import type { RowReply, RowRequest, FetchedRowRange } from "../transactions/key-rows.ts";
 
 const FETCHED_BYTES_MAX = 256 * 1024 * 1024;
 const ROW_OVERHEAD_BYTES = 100;
@@ -35,18 +35,18 @@ const missedRange = new Error("The rows of this range are not fetched yet");
 interface Body {
   readonly prefix: Key;
   readonly shard: number;
-  readonly spans: RowSpan[];
+  readonly spans: FetchedRowRange[];
   fetches: number;
 }
 
-export interface MissedRows {
+export interface UnfetchedRows {
   /** The keys of the header rows that were read but have not been fetched. */
   readonly names: readonly Key[];
   readonly others: readonly (readonly [shard: number, request: RowRequest])[];
 }
 
 /** The prefix that a field or element row shares with the other rows of its key. */
-export function bodyPrefix(row: Key): Key | undefined {
+export function elementsPrefixOfRow(row: Key): Key | undefined {
   if (row.startsWith(elementRowPrefix)) return row.slice(0, NAMESPACE_END + COLLECTION_ID_BYTES);
   if (!row.startsWith(fieldRowPrefix)) return undefined;
   return row.slice(0, readKeyBytes(row, NAMESPACE_END).next);
@@ -104,7 +104,7 @@ export class FetchedRows implements ReadView {
     return this.#bodies.get(prefix)?.shard;
   }
 
-  takeMisses(): MissedRows {
+  takeMisses(): UnfetchedRows {
     const names = [...this.#missedNames];
     const others = [...this.#missed].flatMap(([body, requests]) => {
       body.fetches++;
@@ -169,7 +169,7 @@ export class FetchedRows implements ReadView {
   }
 
   #bodyOf(row: Key): Body | undefined {
-    return this.#bodies.get(bodyPrefix(row) ?? "");
+    return this.#bodies.get(elementsPrefixOfRow(row) ?? "");
   }
 
   /**
@@ -189,13 +189,13 @@ function readAhead({ fetches }: Body): number {
 }
 
 /** Returns the fetched range of rows in which a scan can continue from `bound`, if any. */
-function spanAt({ spans }: Body, bound: Key, reverse: boolean): RowSpan | undefined {
+function spanAt({ spans }: Body, bound: Key, reverse: boolean): FetchedRowRange | undefined {
   return spans.findLast(({ start, end }) => {
     return reverse ? start < bound && bound <= end : start <= bound && bound < end;
   });
 }
 
-function rowsBefore({ rows }: RowSpan, bound: Key): number {
+function rowsBefore({ rows }: FetchedRowRange, bound: Key): number {
   let low = 0;
   let high = rows.length;
   while (low < high) {

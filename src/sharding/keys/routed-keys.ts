@@ -17,7 +17,7 @@ import type { KeyOperation } from "../../engine/operations/key-operations.ts";
 import { implementOperations } from "../../engine/operations/operation.ts";
 import type { OperationRunner } from "../../engine/operations/operation.ts";
 import type { KeyListSlice } from "../transactions/key-operations.ts";
-import { countAcrossShards, sliceAcrossShards, withKeysLocked } from "./several-keys.ts";
+import { countAcrossShards, listKeysAcrossShards, withKeysLocked } from "./several-keys.ts";
 import type { KeyCalls } from "./several-keys.ts";
 
 const SLICE_KEYS = 256;
@@ -29,7 +29,11 @@ interface Target extends WaitingTarget {
   readonly run: WithCoordinator;
 }
 
-export function routedKeys(run: WithCoordinator, namespace: string, waits?: KeyWaits): KeysApi {
+export function createRoutedKeys(
+  run: WithCoordinator,
+  namespace: string,
+  waits?: KeyWaits,
+): KeysApi {
   return keysOf({ run, namespace, waits });
 }
 
@@ -79,7 +83,7 @@ async function* scan(
   for (let from: Key | undefined = scanStart(options); from !== undefined;) {
     const request = { prefix, from, limit: SLICE_KEYS };
     const slice: KeyListSlice = await run((coordinator) =>
-      sliceAcrossShards(coordinator, { name }, request),
+      listKeysAcrossShards(coordinator, { name }, request),
     );
     for (const { key, type } of slice.keys) {
       if (type !== (options.type ?? type)) continue;

@@ -21,7 +21,7 @@ export interface MapRouting {
   readonly apart: () => Promise<Coordinator>;
 }
 
-export const routedZMap = implementOperations<ZMapApi, MapRouting, KeyOperation>(
+export const createRoutedZMap = implementOperations<ZMapApi, MapRouting, KeyOperation>(
   mapOperations,
   (name, { reach, writes }) => {
     if (name === "watch") return (routing, args) => watch(routing, args as WatchArguments);

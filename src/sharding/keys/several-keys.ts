@@ -13,7 +13,7 @@ import type { LockRequest } from "../transactions/key-locks.ts";
 import type { KeyListSlice, KeySliceRequest } from "../transactions/key-operations.ts";
 import { lockStripesOf } from "../transactions/lock-names.ts";
 import type { MapEntryKeys } from "../transactions/lock-names.ts";
-import { unknownToAborted, abortToNotRun } from "../links/local-shard.ts";
+import { convertUnknownOutcomeToAbort, convertAbortToNotRunError } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The conditions that a transaction which changes events waits for before it is retried. */
@@ -137,7 +137,7 @@ export class LockPlan {
       result = await work();
     } catch (error) {
       coordinator.rollback();
-      throw abortToNotRun(unknownToAborted(error));
+      throw convertAbortToNotRunError(convertUnknownOutcomeToAbort(error));
     }
     await coordinator.end();
     return result;
@@ -186,7 +186,7 @@ export async function runPerShard<Item, Result>(
     return { items: own, result: await part(shard, own) };
   });
   return allSettledOrThrow(parts).catch((error: unknown) => {
-    if (isWrite && groups.size > 1) coordinator.fail(unknownToAborted(error));
+    if (isWrite && groups.size > 1) coordinator.fail(convertUnknownOutcomeToAbort(error));
     throw error;
   });
 }
@@ -209,7 +209,7 @@ export async function countAcrossShards(
 }
 
 /** Returns the next slice of keys from all shards, merged in storage order. */
-export async function sliceAcrossShards(
+export async function listKeysAcrossShards(
   coordinator: KeyCalls,
   { name: namespace }: Pick<SessionNamespace, "name">,
   request: KeySliceRequest,

@@ -19,7 +19,7 @@ import { sleep } from "../../ports/sleep.ts";
 
 const RETRY_MS = 250;
 
-export interface BackgroundTasksParts {
+export interface BackgroundTasksDependencies {
   readonly clock: Clock;
   readonly links: Pick<Links, "isClosed" | "onUp">;
   readonly warn: (message: string) => void;
@@ -27,13 +27,13 @@ export interface BackgroundTasksParts {
 }
 
 export class BackgroundTasks {
-  readonly #parts: BackgroundTasksParts;
+  readonly #parts: BackgroundTasksDependencies;
   readonly #warnings: ThrottledWarnings;
   /** The last error of each task that is failing. */
   readonly #problems = new Map<symbol, string>();
   readonly #suspended: (() => void)[] = [];
 
-  constructor(parts: BackgroundTasksParts) {
+  constructor(parts: BackgroundTasksDependencies) {
     this.#parts = parts;
     this.#warnings = new ThrottledWarnings(parts);
     parts.links.onUp(() => this.resume());

@@ -14,13 +14,13 @@ import type { SharedKeyState } from "../../engine/keys/shared-key-state.ts";
 import type { NamespacesService } from "../../engine/keys/namespaces-service.ts";
 import type { ZMapWatches } from "../../engine/keys/zmap-watches.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import type { HeldRows } from "../transactions/held-rows.ts";
+import type { RowLocks } from "../transactions/held-rows.ts";
 import type { KeyLocks } from "../transactions/key-locks.ts";
 import type { SlotRoutes } from "../placement/routes.ts";
 import type { BackgroundTasks } from "./background-tasks.ts";
 
 /** The services that an open engine provides. */
-export interface ShardParts {
+export interface LocalShardDependencies {
   readonly shard: Shard;
   readonly log: Pick<Log, "sync">;
   readonly clock: Clock;
@@ -31,10 +31,10 @@ export interface ShardParts {
   readonly warn: (message: string) => void;
 }
 
-export interface LocalShard extends ShardParts {
+export interface LocalShard extends LocalShardDependencies {
   readonly links: Links;
   readonly locks: KeyLocks;
-  readonly held: HeldRows;
+  readonly held: RowLocks;
   readonly routes: SlotRoutes;
   readonly tasks: BackgroundTasks;
 }
@@ -82,7 +82,7 @@ export function abortedError(reason: string): CronosError {
  * Converts the abort of an implicit transaction into a "not run" error, because its client expects
  * no conflicts. Returns other errors unchanged.
  */
-export function abortToNotRun(error: unknown): unknown {
+export function convertAbortToNotRunError(error: unknown): unknown {
   const why = isCronosError(error, "CONFLICT") ? error.details["why"] : undefined;
   if (typeof why !== "string") return error;
   return notRunError(`Nothing was done, send it again: ${why}`, { why });
@@ -96,7 +96,7 @@ export function isOutcomeUnknown(error: unknown): boolean {
  * Converts an unknown outcome into an abort. This is valid only before the decision, when a lost
  * reply means that the transaction will not commit.
  */
-export function unknownToAborted(error: unknown): unknown {
+export function convertUnknownOutcomeToAbort(error: unknown): unknown {
   return isOutcomeUnknown(error) ? abortedError(reasonProcessDown) : error;
 }
 

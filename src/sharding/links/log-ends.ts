@@ -13,7 +13,7 @@ import { keyU8 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { LinkHandshake, LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
+import { encodeJsonRowValue, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -170,7 +170,7 @@ export class LogEndGuard implements LinkHandshake {
 
   #storedEndOf(other: number): LogEnd | undefined {
     const row = this.#own.shard.tip.get(logEndKind + keyU8(other));
-    return row && readJson<LogEnd>(row);
+    return row && decodeJsonRowValue<LogEnd>(row);
   }
 
   /** Stores a row synchronously, so that it precedes any write that arrives on the new link. */
@@ -179,7 +179,7 @@ export class LogEndGuard implements LinkHandshake {
     try {
       shard.run((tx) => {
         tx.useReserve();
-        tx.put(key, jsonValue(value));
+        tx.put(key, encodeJsonRowValue(value));
       });
       await shard.tipDurable();
     } catch {
@@ -191,12 +191,15 @@ export class LogEndGuard implements LinkHandshake {
 
 export function readLocalLogState(view: ReadView): LocalLogState {
   const row = view.get(logEndKind);
-  return row === undefined ? { since: 0 } : readJson<LocalLogState>(row);
+  return row === undefined ? { since: 0 } : decodeJsonRowValue<LocalLogState>(row);
 }
 
 /** Makes the other shards accept this shard's log as it is, even if it has lost records. */
 export function acceptLogEnd(tx: Transaction): void {
-  tx.put(logEndKind, jsonValue({ since: Math.max(tx.now, readLocalLogState(tx).since + 1) }));
+  tx.put(
+    logEndKind,
+    encodeJsonRowValue({ since: Math.max(tx.now, readLocalLogState(tx).since + 1) }),
+  );
 }
 
 function haveIdentityMismatch(

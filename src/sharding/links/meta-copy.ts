@@ -13,7 +13,7 @@ import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { jsonValue } from "../../models/events/topics/rows.ts";
+import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { removeAllKeys } from "../../models/keys/generic.ts";
 import { countPrefix, Keyspace } from "../../models/keys/rows.ts";
 import { baseNamespaceId } from "../../models/namespaces/databases.ts";
@@ -45,7 +45,7 @@ import {
 } from "../../engine/layout/rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
-import { dropPurgedMaps } from "../moves/drop-maps.ts";
+import { dropPurgedOrderedMaps } from "../moves/drop-maps.ts";
 
 /**
  * The time that the meta shard waits for a process to confirm a change. All its writes wait
@@ -75,12 +75,12 @@ interface Calls {
   denied(entry: AccessLogEntry): void;
 }
 
-export interface MetaCopyParts {
+export interface MetaRowReplicatorDependencies {
   readonly users: Users;
   readonly limits: Limits;
 }
 
-export class MetaCopy {
+export class MetaRowReplicator {
   /**
    * Resolves when this process has all rows. Rejects if its directory is empty or belongs to
    * another shard or database.
@@ -92,13 +92,13 @@ export class MetaCopy {
    */
   outdatedError: CronosError | undefined;
   readonly #own: LocalShard;
-  readonly #parts: MetaCopyParts;
+  readonly #parts: MetaRowReplicatorDependencies;
   readonly #service: LinkService<Calls>;
   /** The rows that the meta shard has sent to the other shards. */
   readonly #rows = new Map<Key, Uint8Array>();
   #settle: (error?: unknown) => void = () => {};
 
-  constructor(own: LocalShard, parts: MetaCopyParts) {
+  constructor(own: LocalShard, parts: MetaRowReplicatorDependencies) {
     this.#own = own;
     this.#parts = parts;
     const { links, shard } = own;
@@ -190,7 +190,7 @@ export class MetaCopy {
       if (wanted === undefined) changes.set(key, undefined);
       else if (key !== slotMapKey && Buffer.compare(wanted, value) === 0) changes.delete(key);
     }
-    if (known === undefined) changes.set(identityKey, jsonValue(identity));
+    if (known === undefined) changes.set(identityKey, encodeJsonRowValue(identity));
     this.#parts.users.follow(given);
     this.outdatedError = undefined;
     this.#receive([...changes]);
@@ -247,7 +247,7 @@ export class MetaCopy {
   #purgeMapsSoon(): void {
     void this.#own.tasks.retryUntilDone(
       "Purging ordered maps",
-      async () => this.outdatedError ?? dropPurgedMaps(this.#own),
+      async () => this.outdatedError ?? dropPurgedOrderedMaps(this.#own),
     );
   }
 

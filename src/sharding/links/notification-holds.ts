@@ -10,7 +10,7 @@ import { keySlot } from "../../base/crc16.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushToMapList } from "../../base/maps.ts";
-import { createPerShard } from "../../cluster/links.ts";
+import { createPerShardArray } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { baseNamespaceId } from "../../models/namespaces/databases.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
@@ -29,12 +29,12 @@ interface Calls {
   released(names: readonly string[]): void;
 }
 
-export interface HeldKeys {
+export interface DelayedNotificationKeys {
   readonly namespaceId: number;
   readonly keys: readonly Key[];
 }
 
-export class NotificationHolds {
+export class KeyNotificationDelays {
   readonly #own: LocalShard;
   readonly #service: LinkService<Calls>;
   /**
@@ -42,12 +42,12 @@ export class NotificationHolds {
    * so far have ended.
    */
   readonly #held = new Map<string, Promise<unknown>>();
-  readonly #releases = createPerShard(() => new Map<number, () => void>());
+  readonly #releases = createPerShardArray(() => new Map<number, () => void>());
   /**
    * The held keys that have not been sent to each shard yet, grouped by the promise that releases
    * them.
    */
-  readonly #unsent = createPerShard(() => new Map<Promise<void>, string[]>());
+  readonly #unsent = createPerShardArray(() => new Map<Promise<void>, string[]>());
   /**
    * The links that have rejected a call, because they are closed or their peer runs version 0.2.0.
    */
@@ -73,7 +73,7 @@ export class NotificationHolds {
   }
 
   /** Delays the notifications of keys on a shard until the promise resolves. */
-  add(shard: number, { namespaceId, keys }: HeldKeys, until: Promise<void>): void {
+  add(shard: number, { namespaceId, keys }: DelayedNotificationKeys, until: Promise<void>): void {
     const unsent = this.#unsent[shard];
     if (unsent === undefined) return;
     if (unsent.size === 0) void Promise.resolve().then(() => this.flush(shard));
@@ -100,7 +100,7 @@ export class NotificationHolds {
    * Resolves when the current delays of the keys' notifications have ended. Returns undefined if
    * there are none.
    */
-  released({ namespaceId, keys }: HeldKeys): Promise<unknown> | undefined {
+  released({ namespaceId, keys }: DelayedNotificationKeys): Promise<unknown> | undefined {
     const { links, routes, clock } = this.#own;
     const byShard = new Map<number, string[]>();
     for (const key of keys) {

@@ -4,7 +4,7 @@
  * only to processes that have subscribers.
  */
 import type { Links, LinkService } from "../../cluster/links.ts";
-import { createPerShard } from "../../cluster/links.ts";
+import { createPerShardArray } from "../../cluster/links.ts";
 import type {
   PubSub,
   PubSubMessage,
@@ -33,7 +33,7 @@ export class SharedChannels {
 
   constructor(links: Links, pubsub: PubSub) {
     this.#pubsub = pubsub;
-    this.#proxies = createPerShard(() => new Map());
+    this.#proxies = createPerShardArray(() => new Map());
     this.#service = links.offer<Calls>("channels", {
       subscribed: (...[from, kind, name, change]) => this.#count(from, { kind, name }, change),
       message: (_from, message) => {

@@ -4,7 +4,7 @@
  */
 import type { Links, LinkService } from "../../cluster/links.ts";
 import type { ChangedKey, KeyTracking, RemoteTrackers } from "../../engine/keys/key-tracking.ts";
-import type { Branches } from "../transactions/branches.ts";
+import type { TransactionBranches } from "../transactions/branches.ts";
 
 interface Calls {
   tracks(isOn: boolean): void;
@@ -19,11 +19,11 @@ interface Calls {
 export class SharedKeyTracking implements RemoteTrackers {
   readonly #links: Links;
   readonly #tracking: KeyTracking;
-  readonly #branches: Branches;
+  readonly #branches: TransactionBranches;
   readonly #service: LinkService<Calls>;
   readonly #tracked = new Set<number>();
 
-  constructor(links: Links, tracking: KeyTracking, branches: Branches) {
+  constructor(links: Links, tracking: KeyTracking, branches: TransactionBranches) {
     this.#links = links;
     this.#tracking = tracking;
     this.#branches = branches;

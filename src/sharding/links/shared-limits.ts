@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { LinkService } from "../../cluster/links.ts";
-import { createPerShard } from "../../cluster/links.ts";
+import { createPerShardArray } from "../../cluster/links.ts";
 import type { LimitName } from "../../engine/limits/limit-names.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { RateBucket } from "../../engine/limits/rate.ts";
@@ -50,7 +50,7 @@ export class SharedLimits {
     this.#own = own;
     this.#limits = limits;
     const { links } = own;
-    this.#held = createPerShard(() => new Map());
+    this.#held = createPerShardArray(() => new Map());
     this.#service = links.offer<Calls>("limits", {
       used: (from, uses) => this.#receive(from, uses),
     });

@@ -11,19 +11,19 @@ import { namespaceIdOfMapRow, allMapRows, ZMapKeyspace } from "../../models/zmap
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { executeWithoutQuotas } from "../links/local-shard.ts";
-import type { ShardParts } from "../links/local-shard.ts";
+import type { LocalShardDependencies } from "../links/local-shard.ts";
 import { rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const STEP_MAPS = 256;
 
-type Parts = Pick<ShardParts, "shard" | "clock">;
+type Dependencies = Pick<LocalShardDependencies, "shard" | "clock">;
 
 /**
  * Deletes the ordered maps that `isDropped` selects. It is called inside the deleting operation,
  * and may throw to stop the scan.
  */
-export async function dropMaps(
-  { shard, clock }: Parts,
+export async function dropOrderedMaps(
+  { shard, clock }: Dependencies,
   isDropped: (namespaceId: number) => boolean,
 ): Promise<void> {
   const step = (tx: Transaction, start: Key): Key | undefined => {
@@ -45,7 +45,7 @@ export async function dropMaps(
 }
 
 /** Deletes the ordered maps of purged namespaces. Namespace ids are never reused. */
-export async function dropPurgedMaps(parts: Parts): Promise<void> {
+export async function dropPurgedOrderedMaps(parts: Dependencies): Promise<void> {
   const { tip } = parts.shard;
   if (firstNamespaceWithMap(tip) === undefined) return;
   const known = new Set(
@@ -56,7 +56,7 @@ export async function dropPurgedMaps(parts: Parts): Promise<void> {
   await parts.shard.tipDurable();
   const isPurged = (id: number): boolean =>
     id !== globalNamespaceId && id < nextId && !known.has(id);
-  await dropMaps(parts, (id) => isPurged(baseNamespaceId(id)));
+  await dropOrderedMaps(parts, (id) => isPurged(baseNamespaceId(id)));
 }
 
 /** Returns the id of the first namespace whose ordered map has a row on this shard. */

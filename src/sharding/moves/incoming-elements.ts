@@ -10,7 +10,7 @@ import type { ElementRow } from "../../models/keys/key-copies.ts";
 import { fieldRowPrefix, headerRowPrefix } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { Branch } from "../transactions/branch.ts";
+import type { TransactionBranch } from "../transactions/branch.ts";
 import { abortedError, withoutQuotas } from "../links/local-shard.ts";
 import type { LocalShard } from "../links/local-shard.ts";
 import { incomingKeyKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
@@ -24,7 +24,7 @@ interface Arriving {
 export class IncomingElements {
   readonly #own: LocalShard;
   /** The key whose elements each transaction branch (branch.ts) is receiving. */
-  readonly #begun = new WeakMap<Branch, Key>();
+  readonly #begun = new WeakMap<TransactionBranch, Key>();
 
   /**
    * Removes the elements of keys whose header never arrived. Prepared transactions must already
@@ -38,7 +38,10 @@ export class IncomingElements {
   /**
    * Stores element rows, and resolves when they are durable. `name` is the key of the header row.
    */
-  async add(branch: Branch, { name, rows, prefix = fieldsOf(name) }: Arriving): Promise<void> {
+  async add(
+    branch: TransactionBranch,
+    { name, rows, prefix = fieldsOf(name) }: Arriving,
+  ): Promise<void> {
     const { shard } = this.#own;
     await shard.backpressure();
     const store = (tx: Transaction): void => {

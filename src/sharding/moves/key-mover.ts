@@ -21,7 +21,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { IncomingElements } from "./incoming-elements.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
-import { unknownToAborted, abortToNotRun } from "../links/local-shard.ts";
+import { convertUnknownOutcomeToAbort, convertAbortToNotRunError } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The maximum number of keys in one move transaction. Clients that use these keys wait for it. */
@@ -101,7 +101,8 @@ export class KeyMover {
     });
     return Promise.all(calls).then(
       () => {},
-      (error: unknown) => Promise.reject(abortToNotRun(unknownToAborted(error))),
+      (error: unknown) =>
+        Promise.reject(convertAbortToNotRunError(convertUnknownOutcomeToAbort(error))),
     );
   }
 

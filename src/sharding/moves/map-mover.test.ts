@@ -8,7 +8,7 @@ import {
   versionstampCommand,
 } from "../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
-import { jsonValue } from "../../models/events/topics/rows.ts";
+import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { versionOfStamp } from "../../shard/stamps.ts";
 import { withShardCount } from "../placement/plan.ts";
 import { slotMapKey, planKey } from "../../engine/layout/rows.ts";
@@ -91,7 +91,7 @@ test("maps that were all stored on the meta shard are read there, and then move"
   const { map } = all.shards(0).routes;
   const old = { ...map.evenlyOver([0, 1, 2, 3]).toJSON(), version: map.version + 1 };
   const stored = all.engine(0).shardParts.shard.execute((tx) => {
-    tx.put(slotMapKey, jsonValue(old));
+    tx.put(slotMapKey, encodeJsonRowValue(old));
     tx.delete(planKey);
   });
   await all.until(stored);

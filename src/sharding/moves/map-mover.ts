@@ -14,13 +14,17 @@ import { getOrCreate } from "../../base/maps.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
+import { encodeJsonRowValue, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { namespaceIdOfMapRow, allMapRows, ZMapKeyspace } from "../../models/zmap/rows.ts";
-import { dropMaps } from "./drop-maps.ts";
+import { dropOrderedMaps } from "./drop-maps.ts";
 import { RowMover } from "./row-mover.ts";
-import type { IncomingCopy } from "./row-mover.ts";
-import type { MovingRows } from "./row-sender.ts";
-import { executeWithoutQuotas, unknownToAborted, abortToNotRun } from "../links/local-shard.ts";
+import type { IncomingRowTransfer } from "./row-mover.ts";
+import type { MovingRowSelection } from "./row-sender.ts";
+import {
+  executeWithoutQuotas,
+  convertUnknownOutcomeToAbort,
+  convertAbortToNotRunError,
+} from "../links/local-shard.ts";
 import type { LocalShard } from "../links/local-shard.ts";
 import { ShardPlacement } from "../../engine/layout/placement.ts";
 import type { StoredPlacement } from "../../engine/layout/placement.ts";
@@ -100,7 +104,7 @@ export class OrderedMapMover {
     if (!next.maps.isMoving) return;
     await this.#own.shard.execute((tx) => {
       tx.useReserve();
-      tx.put(nextPlacementKey, jsonValue(next));
+      tx.put(nextPlacementKey, encodeJsonRowValue(next));
     });
   }
 
@@ -140,7 +144,7 @@ export class OrderedMapMover {
     if (!routes.map.maps.isMoving) return [];
     return routes.map.mapSourcesOf(links.own).filter((source) => {
       const row = shard.durable.get(receivedMapsKind + keyU8(source));
-      return row === undefined || readJson<number>(row) < routes.map.version;
+      return row === undefined || decodeJsonRowValue<number>(row) < routes.map.version;
     });
   }
 
@@ -152,7 +156,7 @@ export class OrderedMapMover {
     const source = this.#own.routes.map.sourceOfMap(namespaceId);
     if (source === undefined || !this.awaited.includes(source)) return undefined;
     return this.#arrival(source).catch((error: unknown) =>
-      Promise.reject(abortToNotRun(unknownToAborted(error))),
+      Promise.reject(convertAbortToNotRunError(convertUnknownOutcomeToAbort(error))),
     );
   }
 
@@ -171,7 +175,7 @@ export class OrderedMapMover {
     await executeWithoutQuotas(shard, (tx) => {
       tx.useReserve();
       shard.stamps.advancePast(tx, stamp);
-      tx.put(receivedMapsKind + keyU8(source), jsonValue(map.version));
+      tx.put(receivedMapsKind + keyU8(source), encodeJsonRowValue(map.version));
     });
   }
 
@@ -197,13 +201,13 @@ export class OrderedMapMover {
     source: number,
     next: ShardPlacement,
     check: () => void,
-  ): Promise<IncomingCopy<StoredPlacement>> {
+  ): Promise<IncomingRowTransfer<StoredPlacement>> {
     // A copy first deletes the local rows of the incoming maps, which would destroy the source's
     // data.
     assert(source !== this.#own.links.own, "A shard must not copy ordered maps from itself");
     const isComing = moving(next, source, this.#own.links.own);
     return this.#rows.begin(source, next.toJSON(), (checkCopy) => {
-      return dropMaps(this.#own, (id) => {
+      return dropOrderedMaps(this.#own, (id) => {
         checkCopy();
         check();
         return isComing(id);
@@ -216,7 +220,7 @@ export class OrderedMapMover {
     routes.check(version);
     const job = ++this.#jobs;
     this.#rows.end();
-    await dropMaps(this.#own, (id) => {
+    await dropOrderedMaps(this.#own, (id) => {
       if (job !== this.#jobs) throw interrupted();
       routes.check(version);
       return routes.map.ownerOfMap(id) !== links.own;
@@ -232,7 +236,7 @@ function moving(
   return (id) => next.sourceOfMap(id) === source && next.ownerOfMap(id) === owner;
 }
 
-export function movingMapRows(isMoving: (namespaceId: number) => boolean): MovingRows {
+export function movingMapRows(isMoving: (namespaceId: number) => boolean): MovingRowSelection {
   return {
     ranges: [[allMapRows.start, allMapRows.end]],
     pieceRows: PIECE_ROWS,

@@ -14,19 +14,19 @@ import type { LinkService } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas } from "../links/local-shard.ts";
 import type { LocalShard } from "../links/local-shard.ts";
-import { applyCopyPiece, RowSender } from "./row-sender.ts";
-import type { CopyProgress, MovingRows, CopyPiece } from "./row-sender.ts";
+import { applyCopiedRowBatch, RowSender } from "./row-sender.ts";
+import type { CopyProgress, MovingRowSelection, CopiedRowBatch } from "./row-sender.ts";
 
 /**
  * Describes to RowMover how a model's rows move. `What` selects the data to move. `State` is extra
  * data that is sent with each piece.
  */
-export interface MovingModel<What, State> {
+export interface RowMoveAdapter<What, State> {
   /** The name of the model's service on the links between processes. */
   readonly name: string;
   readonly interrupted: () => CronosError;
   /** Selects the rows to send to `target`. Called on the source. */
-  rowsOf(what: What, target: number): MovingRows;
+  rowsOf(what: What, target: number): MovingRowSelection;
   stateOf(what: What): State;
   /** Resolves when the rows cannot change any more, and their last change is durable. */
   lastWrite(what: What): Promise<void>;
@@ -34,15 +34,15 @@ export interface MovingModel<What, State> {
    * Stores a piece on the target, if its rows must be transformed. By default they are stored
    * unchanged.
    */
-  apply?(tx: Transaction, piece: CopyPiece, copy: IncomingCopy<What>): void;
+  apply?(tx: Transaction, piece: CopiedRowBatch, copy: IncomingRowTransfer<What>): void;
   /** Stores `state` on the target, in the same operation as the piece. */
   store?(tx: Transaction, state: State): void;
   /** Updates the model's in-memory state on the target, once the piece is durable. */
-  rebuild?(piece: CopyPiece, state: State): void;
+  rebuild?(piece: CopiedRowBatch, state: State): void;
 }
 
 /** The target's state of a copy in progress. */
-export interface IncomingCopy<What> {
+export interface IncomingRowTransfer<What> {
   readonly source: number;
   readonly what: What;
   /** Steps run one after another, because pieces must be stored in order. */
@@ -64,21 +64,21 @@ interface OutgoingCopy<What> {
 
 interface Calls<What, State> {
   begin(what: What): void;
-  piece(isFinal: boolean): { readonly piece: CopyPiece; readonly state: State };
+  piece(isFinal: boolean): { readonly piece: CopiedRowBatch; readonly state: State };
 }
 
-type Parts = Pick<LocalShard, "shard" | "links">;
+type Dependencies = Pick<LocalShard, "shard" | "links">;
 
 export class RowMover<What, State> {
-  readonly #shard: Parts["shard"];
-  readonly #model: MovingModel<What, State>;
+  readonly #shard: Dependencies["shard"];
+  readonly #model: RowMoveAdapter<What, State>;
   readonly #service: LinkService<Calls<What, State>>;
   /** The copies that this shard is sending, by target shard. */
   readonly #outgoing = new Map<number, OutgoingCopy<What>>();
   /** The copies that this shard is receiving, by source shard. */
-  readonly #incoming = new Map<number, IncomingCopy<What>>();
+  readonly #incoming = new Map<number, IncomingRowTransfer<What>>();
 
-  constructor({ shard, links }: Parts, model: MovingModel<What, State>) {
+  constructor({ shard, links }: Dependencies, model: RowMoveAdapter<What, State>) {
     this.#shard = shard;
     this.#model = model;
     this.#service = links.offer<Calls<What, State>>(model.name, {
@@ -93,7 +93,7 @@ export class RowMover<What, State> {
   }
 
   /** Returns the unfinished transfer of rows from shard `source`, if there is one. */
-  copyFrom(source: number): IncomingCopy<What> | undefined {
+  copyFrom(source: number): IncomingRowTransfer<What> | undefined {
     return this.#incoming.get(source);
   }
 
@@ -105,7 +105,7 @@ export class RowMover<What, State> {
     source: number,
     what: What,
     clear: (check: () => void) => Promise<void>,
-  ): Promise<IncomingCopy<What>> {
+  ): Promise<IncomingRowTransfer<What>> {
     const copy = { source, what, lastStep: Promise.resolve() };
     this.#incoming.set(source, copy);
     await this.#step(copy, async (check) => {
@@ -118,7 +118,7 @@ export class RowMover<What, State> {
 
   /** Resolves when the next piece is durable on this shard. */
   pull(
-    copy: IncomingCopy<What>,
+    copy: IncomingRowTransfer<What>,
     options: PullOptions,
   ): Promise<CopyProgress & { readonly state: State }> {
     return this.#step(copy, async (check) => {
@@ -127,7 +127,7 @@ export class RowMover<What, State> {
       await executeWithoutQuotas(this.#shard, (tx) => {
         check();
         options.check?.();
-        (this.#model.apply ?? applyCopyPiece)(tx, piece, copy);
+        (this.#model.apply ?? applyCopiedRowBatch)(tx, piece, copy);
         this.#model.store?.(tx, state);
       });
       this.#model.rebuild?.(piece, state);
@@ -141,7 +141,7 @@ export class RowMover<What, State> {
     for (const target of this.#outgoing.keys()) this.#stopSending(target);
   }
 
-  #step<T>(copy: IncomingCopy<What>, work: (check: () => void) => Promise<T>): Promise<T> {
+  #step<T>(copy: IncomingRowTransfer<What>, work: (check: () => void) => Promise<T>): Promise<T> {
     const isCurrent = (): boolean => this.#incoming.get(copy.source) === copy;
     const check = (): void => {
       if (!isCurrent()) throw this.#model.interrupted();
@@ -155,7 +155,7 @@ export class RowMover<What, State> {
     return done;
   }
 
-  async #piece(target: number, isFinal: boolean): Promise<{ piece: CopyPiece; state: State }> {
+  async #piece(target: number, isFinal: boolean): Promise<{ piece: CopiedRowBatch; state: State }> {
     const outgoing = this.#outgoing.get(target);
     if (outgoing === undefined) throw this.#model.interrupted();
     if (isFinal && outgoing.lastIndex === undefined) {

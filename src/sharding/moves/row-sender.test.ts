@@ -9,9 +9,9 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { topicRows } from "../topics/moving-topic.ts";
+import { movingTopicRows } from "../topics/moving-topic.ts";
 import { movingMapRows } from "./map-mover.ts";
-import { applyCopyPiece, RowSender } from "./row-sender.ts";
+import { applyCopiedRowBatch, RowSender } from "./row-sender.ts";
 
 async function openShard(t: TestContext): Promise<Shard> {
   const { engine } = await memoryEngine(new SimulatedClock());
@@ -25,7 +25,11 @@ function rowsIn(shard: Shard, [start, end]: readonly [Key, Key]): [Key, string][
 
 const models = {
   map: { moving: movingMapRows((id) => id === 7), kinds: ["Z"], all: ["Z", "["] },
-  topic: { moving: topicRows({ topicId: 7 }), kinds: ["E\x03", "E\x0d"], all: ["E\x03", "E\x0e"] },
+  topic: {
+    moving: movingTopicRows({ topicId: 7 }),
+    kinds: ["E\x03", "E\x0d"],
+    all: ["E\x03", "E\x0e"],
+  },
 } as const;
 
 for (const [name, { moving, kinds, all }] of Object.entries(models)) {
@@ -56,7 +60,7 @@ for (const [name, { moving, kinds, all }] of Object.entries(models)) {
         if (pieces < 30) await changes(random.below(40));
         const piece = await sender.next(random.below(2) === 0 ? earlier : source.durableIndex);
         assert.ok(piece.rows.length <= 2 * pieceRows && piece.deleted.length <= pieceRows);
-        await target.execute((tx) => applyCopyPiece(tx, piece));
+        await target.execute((tx) => applyCopiedRowBatch(tx, piece));
         isLast = pieces >= 30 && piece.isLast;
       }
       sender.close();

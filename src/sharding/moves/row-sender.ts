@@ -33,7 +33,7 @@ const OUTRUN_BYTES = 4 * 1024 * 1024;
 export type KeyRange = readonly [start: Key, end: Key];
 
 /** The rows of a model that move. */
-export interface MovingRows {
+export interface MovingRowSelection {
   /** The key ranges that contain the moving rows, in ascending order. */
   readonly ranges: readonly KeyRange[];
   /** The maximum number of changed rows in a piece, and separately of scanned rows. */
@@ -61,14 +61,14 @@ export interface CopyProgress {
 
 type PieceRow = readonly [key: Key, value: Uint8Array | undefined];
 
-export interface CopyPiece extends CopyProgress {
+export interface CopiedRowBatch extends CopyProgress {
   /** The ranges to delete before `rows` are written. */
   readonly deleted: readonly KeyRange[];
   /** The rows to write on the target. A row without a value is deleted. */
   readonly rows: readonly PieceRow[];
 }
 
-export function applyCopyPiece(tx: Transaction, { deleted, rows }: CopyPiece): void {
+export function applyCopiedRowBatch(tx: Transaction, { deleted, rows }: CopiedRowBatch): void {
   for (const [start, end] of deleted) tx.deleteRange(start, end);
   for (const [key, value] of rows) {
     if (value === undefined) tx.delete(key);
@@ -78,7 +78,7 @@ export function applyCopyPiece(tx: Transaction, { deleted, rows }: CopyPiece): v
 
 export class RowSender {
   readonly #shard: Shard;
-  readonly #moving: MovingRows;
+  readonly #moving: MovingRowSelection;
   readonly #records: AsyncIterableIterator<LogRecord>;
   readonly #releaseLog: () => void;
   /** The key ranges that have not been scanned yet. */
@@ -88,7 +88,7 @@ export class RowSender {
   #nextIndex: number;
   #owedBytes = 0;
 
-  constructor(shard: Shard, moving: MovingRows) {
+  constructor(shard: Shard, moving: MovingRowSelection) {
     // Check that the ranges are in ascending order. Otherwise #wasScanned() would be wrong, and
     // changes to copied rows would be lost.
     const bounds = moving.ranges.flat();
@@ -106,7 +106,7 @@ export class RowSender {
    * Returns the next piece, reading the log at most up to the durable record `until`. Throws
    * OUT_OF_RANGE if the log has been trimmed too far.
    */
-  async next(until: number): Promise<CopyPiece> {
+  async next(until: number): Promise<CopiedRowBatch> {
     assert(until <= this.#shard.durableIndex, "Only durable records may be copied");
     if (this.#changed.size + this.#deleted.length < CHANGES_MAX) await this.#readLog(until);
     const deleted = this.#deleted.splice(0, this.#moving.pieceRows);

@@ -6,7 +6,7 @@ import { logIndex } from "../../base/ids.ts";
 import { copyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { initialCopyProgress } from "../../cluster/copy-rows.ts";
 import { shardNumbers, SlotMap } from "../../cluster/slot-map.ts";
-import { jsonValue } from "../../models/events/topics/rows.ts";
+import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { slotMapKey } from "../../engine/layout/rows.ts";
 
 test("alignShards() applies each log up to the cut, and no further", async () => {
@@ -61,7 +61,9 @@ test("alignShards() records no cut that needs a shard which the directory lacks"
   const node = await StoppedNode.make();
   await node.write(0, 1);
   const map = new SlotMap().evenlyOver(shardNumbers(3));
-  await node.store(0).write([{ kind: "put", key: slotMapKey, value: jsonValue(map) }], logIndex(1));
+  await node
+    .store(0)
+    .write([{ kind: "put", key: slotMapKey, value: encodeJsonRowValue(map) }], logIndex(1));
   await assert.rejects(node.align(), /has no copy of shard 2/);
   assert.equal((await node.file(0).read())?.cut, undefined);
   await node.disk.makeDirectory("data/shards/3");

@@ -35,7 +35,7 @@ import type { StoppedShard } from "./stopped-shards.ts";
 /** The timeout for closing the connections, in case a server hangs. */
 const CLOSE_MS_MAX = 250;
 
-export interface AlignShardsParts extends Pick<
+export interface AlignShardsDependencies extends Pick<
   DetachOptions,
   "disk" | "clock" | "memtableBytesMax"
 > {
@@ -55,7 +55,7 @@ type Connected = StoppedShard & DetachConnection;
  */
 export async function alignShards(
   shards: readonly StoppedShard[],
-  parts: AlignShardsParts,
+  parts: AlignShardsDependencies,
 ): Promise<ShutdownPosition[]> {
   const { disk, clock, connect } = parts;
   for (const { path } of shards) {
@@ -79,7 +79,7 @@ export async function alignShards(
  */
 async function findCut(
   shards: readonly Connected[],
-  { clock }: AlignShardsParts,
+  { clock }: AlignShardsDependencies,
 ): Promise<number[]> {
   const logs = shards.map(({ path, base, state, log, logMadeAt }) => {
     const isOwn = state === undefined ? base.appliedIndex === 0 : isSameLog(logMadeAt, state.log);
@@ -97,7 +97,7 @@ async function findCut(
 async function reachCut(
   shards: readonly Connected[],
   cut: readonly number[],
-  parts: AlignShardsParts & { readonly inTime: InTime },
+  parts: AlignShardsDependencies & { readonly inTime: InTime },
 ): Promise<ShutdownPosition[]> {
   const { disk } = parts;
   const meta = must(shards[META_SHARD]);
@@ -122,7 +122,7 @@ async function reachCut(
   return all;
 }
 
-function deadline({ clock, patienceMs }: AlignShardsParts): InTime {
+function deadline({ clock, patienceMs }: AlignShardsDependencies): InTime {
   if (patienceMs === undefined) return (answer) => answer;
   const end = clock.monotonic() + patienceMs;
   return async (answer) => {

@@ -12,14 +12,14 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { beginLocalLog } from "../../engine/open/leave-cluster.ts";
 import type { DetachOptions } from "../../engine/open/leave-cluster.ts";
 import { alignShards } from "./align-shards.ts";
-import type { AlignShardsParts } from "./align-shards.ts";
+import type { AlignShardsDependencies } from "./align-shards.ts";
 import { shardsOfNode } from "../../engine/layout/directories.ts";
 import { withStoppedShards } from "./stopped-shards.ts";
 import type { StoppedShard } from "./stopped-shards.ts";
 
 export interface DetachShardsOptions extends Omit<DetachOptions, "connect"> {
   /** Connects to the cluster's logs. If it is omitted, only the data in the directory is used. */
-  readonly connect?: AlignShardsParts["connect"] | undefined;
+  readonly connect?: AlignShardsDependencies["connect"] | undefined;
 }
 
 /**

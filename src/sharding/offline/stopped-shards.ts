@@ -9,7 +9,10 @@ import { missingShardError } from "../../engine/open/leave-cluster.ts";
 import type { DetachOptions } from "../../engine/open/leave-cluster.ts";
 import { listNonMetaShards, shardDirectory } from "../../engine/layout/directories.ts";
 
-export type StoppedShardsParts = Pick<DetachOptions, "disk" | "clock" | "openStore" | "warn">;
+export type StoppedShardsDependencies = Pick<
+  DetachOptions,
+  "disk" | "clock" | "openStore" | "warn"
+>;
 
 export interface StoppedShard {
   readonly path: string;
@@ -26,7 +29,7 @@ export interface StoppedShard {
  */
 export async function withStoppedShards(
   dataDir: string,
-  { disk, clock, openStore, warn }: StoppedShardsParts,
+  { disk, clock, openStore, warn }: StoppedShardsDependencies,
   work: (shards: readonly StoppedShard[]) => Promise<void>,
 ): Promise<void> {
   const alive = clock.keepAlive();

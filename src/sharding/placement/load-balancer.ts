@@ -6,7 +6,7 @@
 import type { Links } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import { LOAD_GAP_MIN, loadsByShard, nextMove } from "./next-move.ts";
+import { LOAD_DIFFERENCE_MIN, loadsByShard, chooseNextMove } from "./next-move.ts";
 import type { LoadUnit } from "./next-move.ts";
 
 /**
@@ -29,7 +29,7 @@ export interface LoadUnitKind {
   countOn(shard: number): number;
 }
 
-export interface LoadBalancerParts {
+export interface LoadBalancerDependencies {
   readonly clock: Clock;
   readonly links: Pick<Links, "linkToken" | "isClosed" | "olderNode">;
   /** Returns the shards that own hash slots both now and in the shard plan. */
@@ -39,7 +39,7 @@ export interface LoadBalancerParts {
 export class LoadBalancer {
   /** Returns the configured mode, which a configuration reload can change. */
   mode: () => BalancerMode = () => "on";
-  readonly #parts: LoadBalancerParts;
+  readonly #parts: LoadBalancerDependencies;
   readonly #kinds: LoadUnitKind[] = [];
   /** The load of each shard in the last round. */
   #loads: ReadonlyMap<number, number> = new Map();
@@ -51,7 +51,7 @@ export class LoadBalancer {
   #measuredAt: number;
   #timer: Timer | undefined;
 
-  constructor(parts: LoadBalancerParts) {
+  constructor(parts: LoadBalancerDependencies) {
     this.#parts = parts;
     this.#measuredAt = parts.clock.monotonic();
   }
@@ -77,7 +77,7 @@ export class LoadBalancer {
   leastLoadedOf(shards: readonly number[]): number {
     const loadOf = (shard: number): number => this.#loads.get(shard) ?? 0;
     const lowest = Math.min(...shards.map(loadOf));
-    const idle = shards.filter((shard) => loadOf(shard) - lowest < LOAD_GAP_MIN);
+    const idle = shards.filter((shard) => loadOf(shard) - lowest < LOAD_DIFFERENCE_MIN);
     const counts = idle.map((shard) => {
       return this.#kinds.reduce((sum, kind) => sum + kind.countOn(shard), 0);
     });
@@ -120,7 +120,7 @@ export class LoadBalancer {
   }
 
   async #moveOne(units: readonly LoadUnit[]): Promise<void> {
-    const next = nextMove(units, this.#targets, this.#failed);
+    const next = chooseNextMove(units, this.#targets, this.#failed);
     if (next === undefined) return this.#failed.clear();
     await next.unit.move(next.to).catch(() => this.#failed.add(next.unit.id));
   }

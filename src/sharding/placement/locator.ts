@@ -17,13 +17,13 @@ import type { LocalShard } from "../links/local-shard.ts";
 import { shardOfPartition } from "../topics/topic-location.ts";
 import type { ShardedTopics } from "../topics/sharded-topics.ts";
 
-export interface LocatorParts extends LocalShard, Pick<ShardLocator, "checkCurrent"> {
+export interface LocatorDependencies extends LocalShard, Pick<ShardLocator, "checkCurrent"> {
   readonly self: ShardProcess;
   readonly documents: Documents;
   readonly topics: ShardedTopics;
 }
 
-export function shardLocator(parts: LocatorParts): ShardLocator {
+export function createShardLocator(parts: LocatorDependencies): ShardLocator {
   const { links, routes, self, checkCurrent } = parts;
   const processes = new Map([[links.own, self]]);
   const service = links.offer<{ process(): ShardProcess }>("locator", { process: () => self });
@@ -46,7 +46,7 @@ export function shardLocator(parts: LocatorParts): ShardLocator {
   };
 }
 
-function ownerOf(parts: LocatorParts, [kind, namespace, name]: LocateTarget): number {
+function ownerOf(parts: LocatorDependencies, [kind, namespace, name]: LocateTarget): number {
   const { namespaces, shard, routes, topics } = parts;
   const id = tryOrUndefined(() => namespaces.find(shard.tip, namespace).id);
   if (id === undefined) return NO_OWNER;
@@ -61,7 +61,7 @@ function ownerOf(parts: LocatorParts, [kind, namespace, name]: LocateTarget): nu
 }
 
 function layoutOf(
-  parts: LocatorParts,
+  parts: LocatorDependencies,
   [kind, namespace, name]: LocateTarget,
 ): BucketLayout | undefined {
   const {

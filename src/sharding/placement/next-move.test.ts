@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seeds } from "../../../test/support/torture.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
-import { nextMove } from "./next-move.ts";
+import { chooseNextMove } from "./next-move.ts";
 
 /** Returns the final shards of units with these loads. All start on shard 0. */
 function settled(loads: readonly number[], shards: readonly number[], pinned?: number): number[] {
@@ -11,7 +11,7 @@ function settled(loads: readonly number[], shards: readonly number[], pinned?: n
   });
   for (let moves = 0; ; moves++) {
     assert.ok(moves <= 3 * loads.length, `Units move back and forth: ${loads.join()}`);
-    const next = nextMove(units, shards);
+    const next = chooseNextMove(units, shards);
     if (next === undefined) return units.map(({ shard }) => shard);
     Object.assign(next.unit, { shard: next.to });
   }

@@ -5,7 +5,7 @@
  */
 
 /** Shards whose loads differ by fewer operations per second than this count as equally loaded. */
-export const LOAD_GAP_MIN = 1_000;
+export const LOAD_DIFFERENCE_MIN = 1_000;
 /**
  * The smallest load difference between two shards that causes a move, as a fraction of the busier
  * shard's load.
@@ -43,7 +43,7 @@ export function loadsByShard(units: readonly LoadUnit[]): Map<number, number> {
  * Returns the next move, if any. `targets` are the shards that may receive units, and `skipped` has
  * the ids of units that must not move.
  */
-export function nextMove(
+export function chooseNextMove(
   units: readonly LoadUnit[],
   targets: readonly number[],
   skipped: ReadonlySet<string> = new Set(),
@@ -55,7 +55,7 @@ export function nextMove(
   const busiestFirst = units.filter(({ id }) => !skipped.has(id)).sort((a, b) => b.load - a.load);
   for (const [from, load] of [...loads].sort((a, b) => b[1] - a[1])) {
     const gap = load - loadOf(to);
-    if (gap < Math.max(LOAD_GAP_MIN, load * GAP_SHARE_MIN)) break;
+    if (gap < Math.max(LOAD_DIFFERENCE_MIN, load * GAP_SHARE_MIN)) break;
     const fits = (unit: LoadUnit): boolean => {
       return unit.load >= gap * FIT.min && unit.load <= gap * FIT.max && unit.mayMove();
     };

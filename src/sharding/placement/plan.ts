@@ -7,7 +7,7 @@ import { SLOT_COUNT } from "../../base/crc16.ts";
 import type { ReplicaAssignment, ReplicaCount } from "../../cluster/assignment.ts";
 import { shardNumbers, META_SHARD, SHARDS_MAX, SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
-import { readJson } from "../../models/events/topics/rows.ts";
+import { decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeSlotMap, slotMapKey, planKey, storedShardCount } from "../../engine/layout/rows.ts";
 
@@ -30,7 +30,7 @@ type StoredPlan = Omit<ShardPlan, "map"> & { readonly map: StoredSlotMap };
 /** Returns the stored plan, or a plan that keeps the current slot map if none is stored. */
 export function readShardPlan(view: ReadView): ShardPlan {
   const row = view.get(planKey);
-  const stored = row && readJson<StoredPlan>(row);
+  const stored = row && decodeJsonRowValue<StoredPlan>(row);
   if (stored !== undefined) return { ...stored, map: new SlotMap(stored.map) };
   return { map: decodeSlotMap(view.get(slotMapKey)).settled(), kept: 1, drained: [], pinned: [] };
 }

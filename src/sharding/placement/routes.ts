@@ -22,7 +22,7 @@ const HOLD_MS_MAX = 2_000;
  */
 const BEHIND_MS_MAX = 10_000;
 
-export const outdatedMapMessage =
+export const outdatedSlotMapMessage =
   "Slots were reassigned to other shards: nothing was done, send it again";
 
 export class SlotRoutes {
@@ -118,7 +118,7 @@ export class SlotRoutes {
   /** Throws UNAVAILABLE unless `version` is the current version of the slot map. */
   check(version: number): void {
     if (version === this.map.version) return;
-    throw outdatedMapError();
+    throw outdatedSlotMapError();
   }
 
   #until(isSo: () => boolean, msMax: number): Promise<void> {
@@ -136,8 +136,8 @@ export class SlotRoutes {
 }
 
 /** Returns the error for a request that was routed with another version of the slot map. */
-export function outdatedMapError(): CronosError {
-  return notRunError(outdatedMapMessage, { isMapOutdated: true });
+export function outdatedSlotMapError(): CronosError {
+  return notRunError(outdatedSlotMapMessage, { isMapOutdated: true });
 }
 
 export function isMapOutdated(error: unknown): boolean {

@@ -34,7 +34,7 @@ import type { PointCalls } from "../../engine/series/points/point-calls.ts";
 import type { ShardedPointStore } from "../../engine/series/points/sharded-point-store.ts";
 
 /** Line protocol bodies below this size cost less to parse than to send to another process. */
-export const DIRECT_BYTES_MIN = 8 * 1024;
+export const OFFLOADED_BODY_BYTES_MIN = 8 * 1024;
 const SLICE_LINES = 2_500;
 /**
  * The number of cached pairs of measurement and shard group above which a process clears its cache.
@@ -59,12 +59,12 @@ interface Calls {
   learn(generation: string, lesson: LineParserMetadata): void;
 }
 
-export interface HeldBody {
+export interface RemoteWriteBodyRef {
   readonly process: number;
   readonly id: number;
 }
 
-export interface DirectWritesParts {
+export interface DirectWritesDependencies {
   readonly links: Links;
   readonly shard: Shard;
   readonly clock: Clock;
@@ -75,7 +75,7 @@ export interface DirectWritesParts {
 }
 
 export class DirectWrites {
-  readonly #parts: DirectWritesParts;
+  readonly #parts: DirectWritesDependencies;
   readonly #service: LinkService<Calls>;
   /**
    * The ids of the databases whose last locally parsed body had no new series and no unusual lines.
@@ -86,7 +86,7 @@ export class DirectWrites {
   readonly #held = new Map<number, Uint8Array>();
   #lastHeld = 0;
 
-  constructor(parts: DirectWritesParts) {
+  constructor(parts: DirectWritesDependencies) {
     const reader = new BodyReader(parts);
     this.#parts = parts;
     this.#service = parts.links.offer<Calls>("lines", {
@@ -105,7 +105,7 @@ export class DirectWrites {
    */
   async write(source: LineSource, writeHere: () => Promise<void>): Promise<void> {
     const { database, report } = source;
-    const isPlain = source.bytes.length >= DIRECT_BYTES_MIN && source.isForeign !== true;
+    const isPlain = source.bytes.length >= OFFLOADED_BODY_BYTES_MIN && source.isForeign !== true;
     if (!isPlain || !this.#mayBypass(source)) return writeHere();
     if (this.#stableDatabases.has(database.id) && (await this.#writeElsewhere(source))) return;
     this.#stableDatabases.delete(database.id);
@@ -116,7 +116,7 @@ export class DirectWrites {
   }
 
   /** Writes a body whose bytes another process holds. Returns false if nothing was stored. */
-  async writeHeld(source: LineSource, held: HeldBody): Promise<boolean> {
+  async writeHeld(source: LineSource, held: RemoteWriteBodyRef): Promise<boolean> {
     const isCalm = this.#mayBypass(source) && this.#stableDatabases.has(source.database.id);
     if (isCalm && (await this.#writeElsewhere(source, held))) return true;
     if (isCalm) this.#stableDatabases.delete(source.database.id);
@@ -143,7 +143,7 @@ export class DirectWrites {
     return areUp && shard.isCurrent && shard.cause === undefined && bypass.allows(policy.id);
   }
 
-  async #writeElsewhere(source: LineSource, held?: HeldBody): Promise<boolean> {
+  async #writeElsewhere(source: LineSource, held?: RemoteWriteBodyRef): Promise<boolean> {
     const { spread, writer } = this.#parts;
     const { generation } = writer;
     // Drain the outbox first, so that points that were acknowledged earlier cannot overwrite these
@@ -189,12 +189,12 @@ export class DirectWrites {
  * one.
  */
 class BodyReader {
-  readonly #parts: DirectWritesParts;
+  readonly #parts: DirectWritesDependencies;
   readonly #batch = new BatchBuilder();
   #known: { readonly generation: string; readonly lines: CachedLineParser } | undefined;
   #map = new SlotMap();
 
-  constructor(parts: DirectWritesParts) {
+  constructor(parts: DirectWritesDependencies) {
     this.#parts = parts;
     parts.links.onDown((shard) => {
       // A restarted meta shard reuses generation numbers, so the cache must be cleared.

@@ -12,7 +12,7 @@ import type {
   SeriesWriteService,
   LineWriteRequest,
 } from "../../engine/series/results/write-service.ts";
-import { DIRECT_BYTES_MIN } from "./direct-writes.ts";
+import { OFFLOADED_BODY_BYTES_MIN } from "./direct-writes.ts";
 import type { DirectWrites } from "./direct-writes.ts";
 
 export interface WritePermissions {
@@ -46,7 +46,7 @@ interface Calls {
   offer(sender: Sender, request: LineWriteRequest, heldId: number): Written | undefined;
 }
 
-interface ForwardedWritesParts {
+interface ForwardedWritesDependencies {
   readonly links: Links;
   readonly writes: SeriesWriteService;
   readonly direct: DirectWrites;
@@ -56,11 +56,11 @@ interface ForwardedWritesParts {
 const noLines = new Uint8Array(0);
 
 export class ForwardedWrites {
-  readonly #parts: ForwardedWritesParts;
+  readonly #parts: ForwardedWritesDependencies;
   readonly #service: LinkService<Calls>;
   readonly #running = new Set<Promise<unknown>>();
 
-  constructor(parts: ForwardedWritesParts) {
+  constructor(parts: ForwardedWritesDependencies) {
     const { links, writes, direct } = parts;
     this.#parts = parts;
     this.#service = links.offer<Calls>("passed writes", {
@@ -98,7 +98,7 @@ export class ForwardedWrites {
     const offer = (id: number) => {
       return this.#service.call(META_SHARD, "offer", sender, { ...request, lines: noLines }, id);
     };
-    const isLarge = request.lines.length >= DIRECT_BYTES_MIN;
+    const isLarge = request.lines.length >= OFFLOADED_BODY_BYTES_MIN;
     const written = isLarge ? await this.#parts.direct.holding(request.lines, offer) : undefined;
     return written ?? this.#service.call(META_SHARD, "write", sender, request);
   }

@@ -34,7 +34,7 @@ import { seriesSlot } from "../../engine/series/points/point-calls.ts";
  */
 const WAITS_MAX = 64;
 
-export interface PointServiceParts {
+export interface PointServiceDependencies {
   readonly links: Links;
   readonly shard: Shard;
   readonly clock: Clock;
@@ -50,7 +50,7 @@ interface OpenView {
   readonly abort: AbortController;
 }
 
-export function servePoints(parts: PointServiceParts): LinkService<PointCalls> {
+export function servePoints(parts: PointServiceDependencies): LinkService<PointCalls> {
   const { links, shard, models } = parts;
   const { own } = models;
   const views = new OpenViews(parts);
@@ -91,7 +91,11 @@ export function servePoints(parts: PointServiceParts): LinkService<PointCalls> {
  * Applies outbox deliveries in order. Like store(), it returns promises that resolve when the
  * writes are durable.
  */
-async function apply(deliveries: readonly OutboxDelivery[], end: Key, parts: PointServiceParts) {
+async function apply(
+  deliveries: readonly OutboxDelivery[],
+  end: Key,
+  parts: PointServiceDependencies,
+) {
   const { shard, models } = parts;
   const applied = (): Key => {
     const key = keyFromBytes(shard.tip.get(deliveredKey) ?? new Uint8Array());
@@ -121,14 +125,17 @@ async function apply(deliveries: readonly OutboxDelivery[], end: Key, parts: Poi
   return durable;
 }
 
-async function store(batches: readonly WriteBatch[], parts: PointServiceParts) {
+async function store(batches: readonly WriteBatch[], parts: PointServiceDependencies) {
   const written = [];
   for (const batch of batches) written.push(await run((tx) => write(tx, batch, parts), parts));
   return written.map(({ durable }) => durable);
 }
 
 /** Waits for backpressure to clear, and runs the operation in that same tick. */
-async function run(operation: (tx: Transaction) => void, { shard, models }: PointServiceParts) {
+async function run(
+  operation: (tx: Transaction) => void,
+  { shard, models }: PointServiceDependencies,
+) {
   for (let waits = 0; waits < WAITS_MAX; waits++) {
     const room = shard.backpressure() ?? models.own.room();
     if (room === undefined) break;
@@ -141,7 +148,11 @@ async function run(operation: (tx: Transaction) => void, { shard, models }: Poin
   return { durable };
 }
 
-function write(tx: Transaction, batch: WriteBatch, { links, models }: PointServiceParts): void {
+function write(
+  tx: Transaction,
+  batch: WriteBatch,
+  { links, models }: PointServiceDependencies,
+): void {
   if (links.own === META_SHARD) markForwardedChunk(tx);
   models.own.write(tx, batch);
 }
@@ -155,7 +166,7 @@ function exported(request: ExportRequest, { storage }: SeriesModels): ExportedBa
   }
 }
 
-async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointServiceParts) {
+async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointServiceDependencies) {
   // Seal the newest points into blocks first, because seriesIn() only searches blocks.
   await own.seal();
   const others = new Map<number, Uint32Array>();
@@ -184,10 +195,10 @@ function pointsOf(removals: readonly PointRemoval[]): IndividualPoints {
 
 /** The storage views that the meta shard has opened on this shard for its queries. */
 class OpenViews {
-  readonly #parts: PointServiceParts;
+  readonly #parts: PointServiceDependencies;
   readonly #open = new Map<number, OpenView>();
 
-  constructor(parts: PointServiceParts) {
+  constructor(parts: PointServiceDependencies) {
     this.#parts = parts;
     parts.links.onDown((shard) => {
       if (shard === META_SHARD) for (const view of this.#open.keys()) this.release(view);

@@ -6,15 +6,20 @@ import { DirectWrites } from "./direct-writes.ts";
 import { ForwardedWrites } from "./forwarded-writes.ts";
 import type { WritePermissions } from "./forwarded-writes.ts";
 import { servePoints } from "./serve-points.ts";
-import type { PointServiceParts } from "./serve-points.ts";
+import type { PointServiceDependencies } from "./serve-points.ts";
 
-export interface SeriesParts extends Pick<PointServiceParts, "shard" | "models" | "memory"> {
+export interface SeriesLinkDependencies extends Pick<
+  PointServiceDependencies,
+  "shard" | "models" | "memory"
+> {
   readonly writes: SeriesWriteService;
   readonly bypass: FeedBypass;
   readonly rights: WritePermissions;
 }
 
-export function shareSeries(parts: PointServiceParts & SeriesParts): ForwardedWrites {
+export function connectSeriesServices(
+  parts: PointServiceDependencies & SeriesLinkDependencies,
+): ForwardedWrites {
   const { links, writes, models } = parts;
   const { spread } = models;
   const service = servePoints(parts);

@@ -12,7 +12,7 @@ import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { isOlderOrigin } from "../../models/events/dedup/known-id.ts";
 import type { EventOrigin } from "../../models/events/dedup/known-id.ts";
-import { eventError } from "../../models/events/messages/event-error.ts";
+import { eventErrorNumber } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -22,13 +22,16 @@ import { packIds } from "./part-calls.ts";
 import type { TopicPartCalls } from "./part-calls.ts";
 import type { TopicLocations } from "./topic-locations.ts";
 import type { TopicCalls } from "./topic-calls.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { TopicPlacer } from "./topic-placer.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
-export interface CheckedPublishesParts extends Pick<TopicParts, "model" | "shard" | "clock"> {
+export interface DeduplicatingPublisherDependencies extends Pick<
+  TopicRoutingDependencies,
+  "model" | "shard" | "clock"
+> {
   readonly routes: TopicRoutes;
   readonly places: TopicLocations;
   readonly calls: TopicCalls;
@@ -69,11 +72,11 @@ type Step =
   | { readonly before: () => Promise<unknown> }
   | { readonly receipt: Promise<AnyPublishReceipt> };
 
-export class CheckedPublishes {
-  readonly #parts: CheckedPublishesParts;
+export class DeduplicatingPublisher {
+  readonly #parts: DeduplicatingPublisherDependencies;
   readonly #lanes = new Map<number, PublishQueue>();
 
-  constructor(parts: CheckedPublishesParts) {
+  constructor(parts: DeduplicatingPublisherDependencies) {
     this.#parts = parts;
   }
 
@@ -219,7 +222,7 @@ function itemsOf(events: EventList): Item[] {
   const { bytes, idStart, idEnd, hash1, placement } = events;
   const items: Item[] = [];
   for (let at = 0; at < events.count; at++) {
-    if (events.error[at] !== eventError.none) continue;
+    if (events.error[at] !== eventErrorNumber.none) continue;
     const id = Buffer.from(bytes.subarray(idStart[at], idEnd[at]));
     items.push({ at, id, hash: hash1[at] as number, placement: placement[at] as number });
   }

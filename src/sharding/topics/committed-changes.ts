@@ -9,20 +9,24 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { keyText, keyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { rescheduleTo } from "../../engine/events/event-queries.ts";
+import { createRescheduleChange } from "../../engine/events/event-queries.ts";
 import { settleCommittedDelivery } from "../../models/events/deliveries/settle-committed.ts";
-import { committedStepPrefix, jsonValue, readJson } from "../../models/events/topics/rows.ts";
+import {
+  committedStepPrefix,
+  encodeJsonRowValue,
+  decodeJsonRowValue,
+} from "../../models/events/topics/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LocalShard } from "../links/local-shard.ts";
 import type { StoredChange, StoredChanges } from "./stored-changes.ts";
 import { applyTopicChange } from "./topic-change.ts";
-import type { ChangeResult } from "./topic-change.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicChangeResult } from "./topic-change.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 
-type Parts = TopicParts & { readonly host: Pick<LocalShard, "held"> };
+type Dependencies = TopicRoutingDependencies & { readonly host: Pick<LocalShard, "held"> };
 
-export class CommittedChanges {
-  readonly #parts: Parts;
+export class CommittedChangeApplier {
+  readonly #parts: Dependencies;
   /** The ids of the transactions whose changes are being applied one by one. */
   readonly #inSteps = new Set<string>();
   /**
@@ -31,7 +35,7 @@ export class CommittedChanges {
    */
   readonly #changing = new Set<number | undefined>();
 
-  constructor(parts: Parts) {
+  constructor(parts: Dependencies) {
     this.#parts = parts;
     parts.model.onPublishing = ({ id }) => {
       if (!this.#changing.has(id)) parts.heldTopics?.requireOffsets(id);
@@ -39,14 +43,16 @@ export class CommittedChanges {
   }
 
   /** Applies the changes and returns their results. If it throws, the caller must retry later. */
-  finish(tx: Transaction, stored: StoredChanges): ChangeResult[] {
+  finish(tx: Transaction, stored: StoredChanges): TopicChangeResult[] {
     const { id, changes } = stored;
     if (this.#inSteps.has(id)) throw new CronosError("UNAVAILABLE", "Events are being changed");
     const hasSteps = tx.get(stepKey(id, 0)) !== undefined;
     try {
       const results = changes.map((change, at) => {
         const done = hasSteps ? tx.get(stepKey(id, at)) : undefined;
-        return done === undefined ? this.#apply(tx, change) : readJson<ChangeResult>(done);
+        return done === undefined
+          ? this.#apply(tx, change)
+          : decodeJsonRowValue<TopicChangeResult>(done);
       });
       if (hasSteps) tx.deleteRange(stepKey(id, 0), stepKey(id, changes.length));
       return results;
@@ -69,7 +75,7 @@ export class CommittedChanges {
       shard.run((tx) => {
         tx.useReserve();
         const result = selected ?? host.held.unchecked(() => this.#apply(tx, change));
-        tx.put(stepKey(id, at), jsonValue(result));
+        tx.put(stepKey(id, at), encodeJsonRowValue(result));
       });
     }
   }
@@ -78,11 +84,11 @@ export class CommittedChanges {
    * Runs a cancel or reschedule in as many operations as needed. It is safe to repeat after a
    * restart.
    */
-  async #changeSelection(change: StoredChange): Promise<ChangeResult | undefined> {
+  async #changeSelection(change: StoredChange): Promise<TopicChangeResult | undefined> {
     const { model, shard } = this.#parts;
     const topic = model.catalog.byId(change.topicId ?? 0);
     if (!("selector" in change) || !topic || change.tried?.error) return undefined;
-    const how = change.kind === "cancel" ? change : rescheduleTo(change.at, shard.now);
+    const how = change.kind === "cancel" ? change : createRescheduleChange(change.at, shard.now);
     this.#changing.add(topic.id);
     try {
       const counts = await model.changes.changeAll({ ...change.selector, topic: topic.ref }, how);
@@ -92,7 +98,7 @@ export class CommittedChanges {
     }
   }
 
-  #apply(tx: Transaction, change: StoredChange): ChangeResult {
+  #apply(tx: Transaction, change: StoredChange): TopicChangeResult {
     const { model } = this.#parts;
     const { onStored } = model;
     if (change.tried?.error !== undefined) return change.tried;
@@ -116,7 +122,7 @@ export class CommittedChanges {
     }
   }
 
-  #settle(tx: Transaction, change: StoredChange & { kind: "settle" }): ChangeResult {
+  #settle(tx: Transaction, change: StoredChange & { kind: "settle" }): TopicChangeResult {
     const { model, shard: views } = this.#parts;
     const { singleIds, outcome } = change;
     const isOut = model.dispatcher.open.find(change.deliveryId)?.isSettling === false;
@@ -131,7 +137,7 @@ export class CommittedChanges {
    * Handles a change whose topic no longer exists, as if the topic had been deleted just after the
    * transaction.
    */
-  #withoutTopic(tx: Transaction, change: StoredChange): ChangeResult {
+  #withoutTopic(tx: Transaction, change: StoredChange): TopicChangeResult {
     const { outbox } = this.#parts.model.results;
     if (change.kind === "children") outbox.send(tx, { kind: "recheck", number: change.number });
     if (change.kind === "message") outbox.send(tx, change.message);

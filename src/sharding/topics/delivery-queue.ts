@@ -13,7 +13,7 @@ import type {
 import { deliveryBytes } from "./hosted-streams.ts";
 import type { TopicStreamMessage, SubscriptionCommand } from "./hosted-streams.ts";
 import { SharedCreditWindow } from "./shared-window.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 
 /** The number of bytes that the consumer reads between two flow control reports to a shard. */
 const READ_BYTES = 256 * 1024;
@@ -37,7 +37,10 @@ export interface ShardSubscription {
   readonly send: (order: SubscriptionCommand) => void;
 }
 
-export interface DeliveryQueueParts extends Pick<TopicParts, "model" | "clock"> {
+export interface DeliveryQueueDependencies extends Pick<
+  TopicRoutingDependencies,
+  "model" | "clock"
+> {
   readonly options: EncodedSubscribeOptions;
   readonly subscriber: EncodedSubscriber;
   readonly legs: ReadonlyMap<number, ShardSubscription>;
@@ -56,7 +59,7 @@ interface Queued {
 export class DeliveryQueue {
   /** The resume id that follows everything the subscriber has received. */
   passedId: string | undefined;
-  readonly #parts: DeliveryQueueParts;
+  readonly #parts: DeliveryQueueDependencies;
   readonly #queue = new Fifo<Queued>();
   /** The entries of `#queue`, by delivery id. */
   readonly #queued = new Map<string, Queued>();
@@ -77,7 +80,7 @@ export class DeliveryQueue {
   #hasGivenBack = false;
   #isClosed = false;
 
-  constructor(parts: DeliveryQueueParts) {
+  constructor(parts: DeliveryQueueDependencies) {
     this.#parts = parts;
     this.#occupied = parts.options.occupied ?? 0;
   }

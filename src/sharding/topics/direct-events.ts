@@ -13,14 +13,14 @@ import type {
   EncodedSubscriber,
   EncodedSubscription,
 } from "../../engine/events/encoded-events.ts";
-import type { EncodedPoll, TakeOptions } from "../../engine/events/event-take.ts";
+import type { EncodedPoll, EventPollOptions } from "../../engine/events/event-take.ts";
 import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
 import type { EventsService, EventsServiceScope } from "../../engine/events/events-service.ts";
 import type { PublishCall, AnyPublishReceipt } from "./publish-call.ts";
 import type { PublishRouter } from "./publish-router.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
-import type { StreamParts } from "./routed-subscription.ts";
-import { routedTake } from "./routed-take.ts";
+import type { TopicStreamDependencies } from "./routed-subscription.ts";
+import { startRoutedTake } from "./routed-take.ts";
 import type {
   TopicCallArguments,
   TopicCallName,
@@ -29,7 +29,7 @@ import type {
 } from "./topic-calls.ts";
 import { shardOfPartition } from "./topic-location.ts";
 
-export interface DirectEventsParts extends Omit<StreamParts, "namespaceId"> {
+export interface DirectEventsDependencies extends Omit<TopicStreamDependencies, "namespaceId"> {
   readonly calls: TopicCalls;
   readonly router: PublishRouter;
   /** Throws if this process's copy of the users may be out of date. */
@@ -39,9 +39,9 @@ export interface DirectEventsParts extends Omit<StreamParts, "namespaceId"> {
 export class DirectEvents {
   /** The local shard's events service for the same namespace. */
   readonly local: EventsService;
-  readonly #parts: DirectEventsParts;
+  readonly #parts: DirectEventsDependencies;
 
-  constructor(parts: DirectEventsParts, local: EventsService) {
+  constructor(parts: DirectEventsDependencies, local: EventsService) {
     this.#parts = parts;
     this.local = local;
   }
@@ -109,8 +109,8 @@ export class DirectEvents {
     return this.local.work(...args);
   }
 
-  takeEncoded(options: TakeOptions): EncodedPoll {
-    return routedTake(this.streamParts, options);
+  takeEncoded(options: EventPollOptions): EncodedPoll {
+    return startRoutedTake(this.streamParts, options);
   }
 
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {
@@ -129,7 +129,7 @@ export class DirectEvents {
     return this.local.scope;
   }
 
-  protected get streamParts(): StreamParts {
+  protected get streamParts(): TopicStreamDependencies {
     return { ...this.#parts, namespaceId: this.scope.namespaceId() };
   }
 

@@ -12,14 +12,14 @@ import { randomName } from "../../models/events/groups/random-name.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
-import { subscribeRequest } from "../../engine/events/subscribe-request.ts";
+import { toSubscribeRequest } from "../../engine/events/subscribe-request.ts";
 import type { GroupIdentity, TopicPartCalls } from "./part-calls.ts";
 import type { TopicCalls } from "./topic-calls.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { shardsOfTopic } from "./topic-location.ts";
 
-export interface DividedGroupsParts extends Pick<
-  TopicParts,
+export interface DividedGroupsDependencies extends Pick<
+  TopicRoutingDependencies,
   "model" | "shard" | "random" | "links"
 > {
   readonly calls: TopicCalls;
@@ -36,14 +36,14 @@ interface Calls {
 
 /** Callers must keep the topic from moving while they use these methods. */
 export class DividedGroups {
-  readonly #parts: DividedGroupsParts;
+  readonly #parts: DividedGroupsDependencies;
   readonly #service: LinkService<Calls>;
   /** Names of the groups that all shards are known to have. */
   readonly #agreed = new WeakMap<Topic, Set<string>>();
   /** The tail of each topic's queue of group changes. It never rejects. */
   readonly #last = new WeakMap<Topic, Promise<unknown>>();
 
-  constructor(parts: DividedGroupsParts) {
+  constructor(parts: DividedGroupsDependencies) {
     const { links, model } = parts;
     this.#parts = parts;
     this.#service = links.offer<Calls>("topic groups", {
@@ -109,7 +109,7 @@ export class DividedGroups {
   }
 
   async #prepare(topic: Topic, options: EncodedSubscribeOptions): Promise<Admission> {
-    const { group, from, partition, replay } = subscribeRequest({ ...options, topic: topic.ref });
+    const { group, from, partition, replay } = toSubscribeRequest({ ...options, topic: topic.ref });
     const check = async (): Promise<void> => {
       const isOffset = typeof from === "object" && "offset" in from;
       if (isOffset && partition === undefined) await this.checkReached(topic, from.offset);

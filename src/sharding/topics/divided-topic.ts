@@ -8,13 +8,13 @@ import { eventOperation } from "../../engine/operations/event-operations.ts";
 import { methodInvoker } from "../../engine/operations/operation.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
-import { hashId1 } from "../../models/events/messages/event-list.ts";
+import { primaryIdHash } from "../../models/events/messages/event-list.ts";
 import { eventResponseBytes } from "../../models/events/topics/page-size.ts";
 import { deadLetterKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { checkGroupJoinable } from "../../engine/events/bound-groups.ts";
-import { deadLetterBytes } from "../../engine/events/dead-letter-admin.ts";
-import { encodePendingToken } from "../../engine/events/event-queries.ts";
+import { deadLetterResponseBytes } from "../../engine/events/dead-letter-admin.ts";
+import { encodePendingPageToken } from "../../engine/events/event-queries.ts";
 import type {
   ChangedEvents,
   EventSelector,
@@ -47,7 +47,7 @@ const merges = {
   group: mergeGroupInfo,
 };
 
-export interface DividedTopicParts {
+export interface DividedTopicDependencies {
   readonly links: Pick<Links, "olderNode">;
   readonly groups: DividedGroups;
   readonly topicParts: LinkService<TopicPartCalls>;
@@ -61,9 +61,9 @@ export interface DividedTopicParts {
 /** An instance serves one call, during which the topic must not move. */
 export class DividedTopic {
   readonly #topic: Topic;
-  readonly #parts: DividedTopicParts;
+  readonly #parts: DividedTopicDependencies;
 
-  constructor(topic: Topic, parts: DividedTopicParts) {
+  constructor(topic: Topic, parts: DividedTopicDependencies) {
     this.#topic = topic;
     this.#parts = parts;
   }
@@ -103,7 +103,7 @@ export class DividedTopic {
 
   async listPending(...args: TopicCallArguments<"listPending">) {
     const tokenOf = ({ at: due, partition, offset }: StoredEvent) => {
-      return encodePendingToken({ due, partition, offset });
+      return encodePendingPageToken({ due, partition, offset });
     };
     const pages = await this.#all("listPending", args);
     return merged(pages, { limit: args[0].limit, bytesOf: eventResponseBytes, tokenOf });
@@ -115,7 +115,7 @@ export class DividedTopic {
     const groups = await this.#parts.topicParts.call(shardOfPartition(this.#topic), "groups", id);
     return merged(pages, {
       limit: args[0].limit,
-      bytesOf: deadLetterBytes,
+      bytesOf: deadLetterResponseBytes,
       tokenOf: (letter) => {
         const key = deadLetterKey(id, groups.get(letter.group)?.id ?? 0, letter);
         return keyToBytes(key).toString("base64url");
@@ -264,7 +264,7 @@ export class DividedTopic {
     const topic = this.#topic;
     const bytes = ids.map((id) => Buffer.from(id));
     const shards = bytes.map((id) => {
-      const partition = hashId1(id, 0, id.length) % topic.settings.partitions;
+      const partition = primaryIdHash(id, 0, id.length) % topic.settings.partitions;
       return topic.isKeyless ? [shardOfPartition(topic, partition)] : [];
     });
     const asked = (topic.isKeyless ? [] : shardsOfTopic(topic)).map(async (shard) => {

@@ -3,17 +3,17 @@
  * its operation runs; nothing falls back to the local shard.
  */
 import { assert } from "../../base/assert.ts";
-import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
+import type { EventsService, NamespaceEventsApi } from "../../engine/events/events-service.ts";
 import { eventOperations } from "../../engine/operations/event-operations.ts";
 import type { EventOperation } from "../../engine/operations/event-row.ts";
 import { implementOperations, methodInvoker } from "../../engine/operations/operation.ts";
 import { DirectEvents } from "./direct-events.ts";
-import type { DirectEventsParts } from "./direct-events.ts";
+import type { DirectEventsDependencies } from "./direct-events.ts";
 import { RoutedEvents } from "./routed-events.ts";
-import type { RoutedEventsParts } from "./routed-events.ts";
+import type { RoutedEventsDependencies } from "./routed-events.ts";
 import type { TopicCallArguments, TopicCallName } from "./topic-calls.ts";
 
-const onMeta = implementOperations<ScopedEvents, RoutedEvents, EventOperation>(
+const onMeta = implementOperations<NamespaceEventsApi, RoutedEvents, EventOperation>(
   eventOperations,
   (name, { at, topics }) => {
     const call = methodInvoker(name);
@@ -36,31 +36,37 @@ const onMeta = implementOperations<ScopedEvents, RoutedEvents, EventOperation>(
  * The other processes support only the direct calls. Their gateways forward all other requests to
  * the meta shard.
  */
-const onOthers = implementOperations<ScopedEvents, DirectEvents>(eventOperations, (name) => {
+const onOthers = implementOperations<NamespaceEventsApi, DirectEvents>(eventOperations, (name) => {
   if (name in DirectEvents.prototype) return methodInvoker(name);
   return () => assert(false, `${name}() must be called on the meta shard`);
 });
 
 /** Returns the meta shard's events API, which routes every operation to its topic. */
-export function routedEvents(parts: RoutedEventsParts, local: EventsService): ScopedEvents {
+export function createRoutedEvents(
+  parts: RoutedEventsDependencies,
+  local: EventsService,
+): NamespaceEventsApi {
   const router = new RoutedEvents(parts, local);
-  return scoped(onMeta(router), router, (other) => routedEvents(parts, other));
+  return scoped(onMeta(router), router, (other) => createRoutedEvents(parts, other));
 }
 
 /** Returns the events API of the other shards, which can publish, subscribe and acknowledge. */
-export function directEvents(parts: DirectEventsParts, local: EventsService): ScopedEvents {
+export function createDirectEvents(
+  parts: DirectEventsDependencies,
+  local: EventsService,
+): NamespaceEventsApi {
   const router = new DirectEvents(parts, local);
-  return scoped(onOthers(router), router, (other) => directEvents(parts, other));
+  return scoped(onOthers(router), router, (other) => createDirectEvents(parts, other));
 }
 
 /** Adds the members that are not operations. */
 function scoped(
-  events: ScopedEvents,
+  events: NamespaceEventsApi,
   router: DirectEvents,
-  over: (local: EventsService) => ScopedEvents,
-): ScopedEvents {
+  over: (local: EventsService) => NamespaceEventsApi,
+): NamespaceEventsApi {
   const { local } = router;
-  const members: Omit<ScopedEvents, keyof typeof eventOperations> = {
+  const members: Omit<NamespaceEventsApi, keyof typeof eventOperations> = {
     scope: local.scope,
     inNamespace: (namespaceId) => over(local.inNamespace(namespaceId)),
     withTopics: (isVisible) => over(local.withTopics(isVisible)),

@@ -7,7 +7,7 @@
 import { keyText, keyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { eventsPrefix } from "../../models/events/topics/rows.ts";
-import type { HeldRows } from "../transactions/held-rows.ts";
+import type { RowLocks } from "../transactions/held-rows.ts";
 import { RowFootprint } from "../transactions/row-footprint.ts";
 
 export function topicLockRange(topicId: number): readonly [start: Key, end: Key] {
@@ -26,11 +26,11 @@ export function offsetsLockName(topicId: number): Key {
   return `${eventsPrefix}\xff${keyU32(topicId)}`;
 }
 
-export class HeldTopics {
-  readonly #held: HeldRows;
+export class TopicLocks {
+  readonly #held: RowLocks;
   #waiting = 0;
 
-  constructor(held: HeldRows) {
+  constructor(held: RowLocks) {
     this.#held = held;
   }
 

@@ -6,7 +6,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
-import type { MovedMember } from "../../models/events/groups/group.ts";
+import type { MovedMemberState } from "../../models/events/groups/group.ts";
 import type { WatchNotice } from "../../models/events/history/topic-watchers.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type {
@@ -16,10 +16,10 @@ import type {
   EncodedSubscriber,
   EncodedSubscription,
 } from "../../engine/events/encoded-events.ts";
-import type { TakeOptions } from "../../engine/events/event-take.ts";
+import type { EventPollOptions } from "../../engine/events/event-take.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
-import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { EventsService, NamespaceEventsApi } from "../../engine/events/events-service.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 
 /** The maximum bytes of events in flight to one subscriber. */
 const WINDOW_BYTES = 1024 * 1024;
@@ -48,7 +48,7 @@ export type TopicStreamMessage =
    */
   | readonly ["holds", deliveryIds: readonly string[]]
   | readonly ["dropped", deliveryId: string]
-  | readonly ["moved", member: MovedMember]
+  | readonly ["moved", member: MovedMemberState]
   | readonly ["notice", notice: WatchNotice]
   | readonly ["ended", reason: string, how?: { readonly isPassing: boolean } | undefined];
 
@@ -68,7 +68,7 @@ export interface StreamCalls {
   ): Record<"resumeId" | "warning", string | undefined> & { readonly subscriptionId: string };
   order(id: number, order: SubscriptionCommand): void;
   /** Takes events. Returns undefined if the topic was closed for a move before any arrived. */
-  take(place: StreamAddress, options: TakeOptions): readonly EncodedDelivery[] | undefined;
+  take(place: StreamAddress, options: EventPollOptions): readonly EncodedDelivery[] | undefined;
   /**
    * Returns the next page of a replay, which is empty at the end. Only the first call passes
    * `options`.
@@ -91,7 +91,7 @@ export class HostedStreams {
    * The meta shard's routed events API, for subscribers that do not route themselves. See
    * SubscriptionAddress.isDirect.
    */
-  routed: ScopedEvents | undefined;
+  routed: NamespaceEventsApi | undefined;
   /**
    * The listener and the hosting shard of each stream that this process has opened, by stream id.
    */
@@ -100,10 +100,10 @@ export class HostedStreams {
     { shard: number; hear: (news?: TopicStreamMessage) => void }
   >();
   readonly #hosted = new Map<number, Hosted>();
-  readonly #parts: TopicParts;
+  readonly #parts: TopicRoutingDependencies;
   #lastId = 0;
 
-  constructor(parts: TopicParts) {
+  constructor(parts: TopicRoutingDependencies) {
     const { links } = parts;
     this.#parts = parts;
     this.service = links.offer<StreamCalls>("topic streams", {
@@ -195,7 +195,7 @@ export class HostedStreams {
     return { subscriptionId, warning, resumeId: subscription.resumeId() };
   }
 
-  async #take(place: StreamAddress, options: TakeOptions) {
+  async #take(place: StreamAddress, options: EventPollOptions) {
     const { catalog } = this.#parts.model;
     const ref = topicRef(place.namespaceId, options.topic);
     const take = this.#eventsOf(place, options.topic).takeEncoded(options);

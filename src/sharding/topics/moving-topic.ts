@@ -3,12 +3,12 @@ import { keyU16, keyU32, readKeyU16 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import {
   dedupCoveragePrefix,
-  notePrefix,
+  allHistoryNotesPrefix,
   perPartitionPrefixes,
   perTopicPrefixes,
   prefixEnd,
 } from "../../models/events/topics/rows.ts";
-import type { KeyRange, MovingRows } from "../moves/row-sender.ts";
+import type { KeyRange, MovingRowSelection } from "../moves/row-sender.ts";
 
 /** The length of the key prefix that consists of the row kind and the topic id. */
 const PREFIX_LENGTH = 6;
@@ -27,8 +27,11 @@ interface MovingPart {
   readonly isLast: boolean;
 }
 
-export function topicRows({ topicId, part }: MovingTopic): MovingRows {
-  const ofPart = [...perPartitionPrefixes.keys(), ...(part?.isLast === true ? [notePrefix] : [])];
+export function movingTopicRows({ topicId, part }: MovingTopic): MovingRowSelection {
+  const ofPart = [
+    ...perPartitionPrefixes.keys(),
+    ...(part?.isLast === true ? [allHistoryNotesPrefix] : []),
+  ];
   // Leave out the rows that describe the deduplication index, because each shard has its own index
   // of event ids.
   const kinds = (part ? ofPart : perTopicPrefixes).filter((kind) => kind !== dedupCoveragePrefix);

@@ -10,7 +10,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { namespaceOf } from "../../models/events/messages/topic-ref.ts";
+import { topicRefNamespaceId } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "../../models/events/topics/topic.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
@@ -18,7 +18,7 @@ import type { LocalShard } from "../links/local-shard.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
 import type { TopicLocations } from "./topic-locations.ts";
 import type { TopicMover } from "./topic-mover.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { isNewTopic } from "./topic-location.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
@@ -43,8 +43,8 @@ const COUNTED_TOPICS_MAX = 500;
 const UNPAUSED_MOVES_MAX = 8;
 const PAUSE_MS_PER_TOPIC = 0.02;
 
-export interface NewTopicPlacerParts extends Pick<
-  TopicParts,
+export interface NewTopicPlacerDependencies extends Pick<
+  TopicRoutingDependencies,
   "model" | "clock" | "links" | "shard"
 > {
   readonly host: Pick<LocalShard, "namespaces">;
@@ -58,7 +58,7 @@ export interface NewTopicPlacerParts extends Pick<
 }
 
 export class NewTopicPlacer {
-  readonly #parts: NewTopicPlacerParts;
+  readonly #parts: NewTopicPlacerDependencies;
   /** The number of failed moves of each new topic that is still on the meta shard, by topic id. */
   readonly #waiting = new Map<number, number>();
   /** The queued moves of new topics, by topic id. Their promises never reject. */
@@ -66,7 +66,7 @@ export class NewTopicPlacer {
   readonly #counts = new Map<number, number>();
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(parts: NewTopicPlacerParts) {
+  constructor(parts: NewTopicPlacerDependencies) {
     const { model, clock } = (this.#parts = parts);
     for (const { id, awaited } of model.catalog.topics()) if (awaited) this.#waiting.set(id, 0);
     model.onTopicCreated.add(({ id }) => {
@@ -105,7 +105,7 @@ export class NewTopicPlacer {
     const { shard, model, host } = this.#parts;
     await shard.backpressure();
     for (const ref of this.isOn ? refs : []) {
-      const isRemoved = host.namespaces.pathOf(namespaceOf(ref)) === undefined;
+      const isRemoved = host.namespaces.pathOf(topicRefNamespaceId(ref)) === undefined;
       if (isRemoved || !isNewTopic(model.catalog.find(ref))) continue;
       // Errors are ignored, because the caller's next step fails in the same way and reports them.
       tryOrUndefined(() => this.#create(ref, settings));

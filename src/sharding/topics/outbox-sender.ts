@@ -10,7 +10,7 @@ import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID } from "../../models/events/messages/topic-ref.ts";
 import { lastOutboxKey } from "../../models/events/results/outbox.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
-import { outboxPrefix, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
+import { outboxPrefix, prefixEnd, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { DiscoveredLocks } from "../keys/discovered-locks.ts";
 import { LockPlan } from "../keys/several-keys.ts";
@@ -19,7 +19,7 @@ import type { CoordinatorHost } from "../transactions/coordinator.ts";
 import { eventLockName } from "./held-topics.ts";
 import type { RoutedChanges } from "./routed-changes.ts";
 import type { TopicLocations } from "./topic-locations.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 
 const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;
 /** How long a read waits for outbox messages in flight. */
@@ -34,14 +34,14 @@ interface Calls {
   flush(): void;
 }
 
-export interface OutboxSenderParts extends TopicParts {
+export interface OutboxSenderDependencies extends TopicRoutingDependencies {
   readonly host: CoordinatorHost;
   readonly places: TopicLocations;
   readonly changesOf: (coordinator: Coordinator, found: DiscoveredLocks) => RoutedChanges;
 }
 
 export class OutboxSender {
-  readonly #parts: OutboxSenderParts;
+  readonly #parts: OutboxSenderDependencies;
   readonly #service: LinkService<Calls>;
   #round: Promise<void> | undefined;
   #isAwake = false;
@@ -51,7 +51,7 @@ export class OutboxSender {
    */
   #limit: number = ROUND.messages;
 
-  constructor(parts: OutboxSenderParts) {
+  constructor(parts: OutboxSenderDependencies) {
     const { links, model } = (this.#parts = parts);
     this.#service = links.offer<Calls>("outbox", { flush: () => this.#flush() });
     model.results.outbox.onAdded = () => this.#wake();
@@ -145,7 +145,7 @@ export class OutboxSender {
     const rows = shard.tip.range(outboxPrefix, prefixEnd(outboxPrefix), { limit: this.#limit });
     let bytes = 0;
     for (const [key, value] of rows) {
-      const message = readJson<OutboxMessage>(value);
+      const message = decodeJsonRowValue<OutboxMessage>(value);
       const namespaceId = "topic" in message ? message.namespaceId : GLOBAL_TOPIC_NAMESPACE_ID;
       // Drop a "copy" message for a removed namespace, because applying it would create a topic
       // there.

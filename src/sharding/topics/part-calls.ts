@@ -4,7 +4,7 @@ import type { EventOrigin } from "../../models/events/dedup/known-id.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 
 /** Event ids, concatenated as UTF-8, with the end offset of each. */
 export interface PackedIds {
@@ -38,7 +38,7 @@ export function serveTopicParts({
   model,
   shard,
   events,
-}: TopicParts): LinkService<TopicPartCalls> {
+}: TopicRoutingDependencies): LinkService<TopicPartCalls> {
   const open = (topicId: number): Topic => {
     const topic = model.catalog.byId(topicId);
     if (topic === undefined || topic.away !== undefined) throw topicMovedError(topic?.name ?? "");

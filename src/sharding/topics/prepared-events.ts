@@ -18,17 +18,17 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import { reasonEnded, reasonTopicsChanged, abortedError } from "../links/local-shard.ts";
-import type { Branch } from "../transactions/branch.ts";
+import type { TransactionBranch } from "../transactions/branch.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
 import { TrialRunner } from "../transactions/prepared-writes.ts";
 import type { PreparedTransactions } from "../transactions/prepared.ts";
-import { CommittedChanges } from "./committed-changes.ts";
+import { CommittedChangeApplier } from "./committed-changes.ts";
 import { eventLockName, offsetsLockName, topicLockRange } from "./held-topics.ts";
 import { decodeChanges, encodeChanges } from "./stored-changes.ts";
 import type { StoredChange, StoredChanges } from "./stored-changes.ts";
 import { applyTopicChange, eventIdsOf, topicNameOf } from "./topic-change.ts";
-import type { ChangeResult, ShardChange } from "./topic-change.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicChangeResult, ShardTopicChange } from "./topic-change.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 
 const FINISHER = "events";
 const endOfTrial = new Error("The changes were only tried");
@@ -36,10 +36,10 @@ const endOfTrial = new Error("The changes were only tried");
 export interface EventChangeRequest {
   /** The id of the coordinator within the calling process. */
   readonly client: number;
-  readonly changes: readonly ShardChange[];
+  readonly changes: readonly ShardTopicChange[];
   /**
    * Whether the transaction already holds locks, and so must not wait for events. See
-   * Branch.tryClaim().
+   * TransactionBranch.tryClaim().
    */
   readonly isLocked: boolean;
   /** Whether the results should be sent to the caller with applied(). */
@@ -51,7 +51,7 @@ export interface EventChangeReply {
   readonly id: string;
   /** The locks that the transaction needs, if some were not free. In that case nothing was done. */
   readonly busy: StoredKeyRangeSet | undefined;
-  readonly result?: ChangeResult | undefined;
+  readonly result?: TopicChangeResult | undefined;
 }
 
 export interface EventChangeCalls {
@@ -64,12 +64,12 @@ export interface EventChangeCalls {
   foresee(request: EventChangeRequest): EventChangeReply;
   isKnown(topic: TopicRef, id: string): boolean;
   /** Sends the results to the coordinator once the changes are durable. */
-  applied(id: string, results: readonly ChangeResult[]): void;
+  applied(id: string, results: readonly TopicChangeResult[]): void;
   /** Sends an audit entry to the meta shard. */
   audit(actor: Actor, entry: AuditEntry): void;
 }
 
-export interface PreparedEventsParts extends TopicParts {
+export interface PreparedEventsDependencies extends TopicRoutingDependencies {
   readonly host: CoordinatorHost;
   readonly prepared: Pick<PreparedTransactions, "finishers">;
   readonly audit: Pick<AuditLog, "record">;
@@ -78,13 +78,13 @@ export interface PreparedEventsParts extends TopicParts {
 export class PreparedEvents {
   readonly service: LinkService<EventChangeCalls>;
   /** The callbacks in this process that are waiting for results, by shard and transaction id. */
-  readonly listeners = new Map<string, (results: readonly ChangeResult[]) => void>();
-  readonly #parts: PreparedEventsParts;
+  readonly listeners = new Map<string, (results: readonly TopicChangeResult[]) => void>();
+  readonly #parts: PreparedEventsDependencies;
   readonly #trials = new TrialRunner();
 
-  constructor(parts: PreparedEventsParts) {
+  constructor(parts: PreparedEventsDependencies) {
     const { links, model, prepared, audit } = (this.#parts = parts);
-    const finisher = new CommittedChanges(parts);
+    const finisher = new CommittedChangeApplier(parts);
     prepared.finishers[FINISHER] = (tx, bytes) => {
       const stored = decodeChanges(bytes);
       this.#report(tx, stored, finisher.finish(tx, stored));
@@ -120,7 +120,7 @@ export class PreparedEvents {
     this.#hold(branch, { ...must(request.changes.at(-1)), foreseen: {} });
     const busy = branch.tryClaim();
     if (busy !== undefined) return { id, busy };
-    let result: ChangeResult | undefined;
+    let result: TopicChangeResult | undefined;
     this.#trials.run(shard.now, shard.tip, (tx) => (result = this.#try(tx, request).at(-1)));
     return { id, busy, result };
   }
@@ -133,7 +133,7 @@ export class PreparedEvents {
     return { branch, transaction, id };
   }
 
-  #hold(branch: Branch, change: ShardChange): void {
+  #hold(branch: TransactionBranch, change: ShardTopicChange): void {
     const topic = this.#topicOf(change);
     if (topic === undefined) return;
     const hasOffset = change.foreseen !== undefined && change.kind === "publish";
@@ -144,7 +144,7 @@ export class PreparedEvents {
   }
 
   /** Throws CONFLICT unless the change belongs on this shard. */
-  #topicOf(change: ShardChange): Topic | undefined {
+  #topicOf(change: ShardTopicChange): Topic | undefined {
     const {
       model: { catalog },
       links,
@@ -178,8 +178,8 @@ export class PreparedEvents {
     return tx.atFinish(FINISHER, encodeChanges({ ...all, changes }));
   }
 
-  #try(tx: Transaction, { changes }: Pick<EventChangeRequest, "changes">): ChangeResult[] {
-    const results: ChangeResult[] = [];
+  #try(tx: Transaction, { changes }: Pick<EventChangeRequest, "changes">): TopicChangeResult[] {
+    const results: TopicChangeResult[] = [];
     try {
       tx.savepoint(() => {
         for (const change of changes) results.push(this.#apply(tx, change));
@@ -195,7 +195,7 @@ export class PreparedEvents {
    * Applies a change. Throws if its result differs from the result that the client has already
    * received.
    */
-  #apply(tx: Transaction, change: ShardChange): ChangeResult {
+  #apply(tx: Transaction, change: ShardTopicChange): TopicChangeResult {
     const { namespaceId: id, namespace: name, expected, foreseen } = change;
     if (name !== undefined) this.#parts.host.namespaces.check(tx, { id, name });
     this.#topicOf(change);
@@ -208,7 +208,7 @@ export class PreparedEvents {
     return result;
   }
 
-  #resultOf(tx: Transaction, change: ShardChange): ChangeResult {
+  #resultOf(tx: Transaction, change: ShardTopicChange): TopicChangeResult {
     try {
       return applyTopicChange(tx, this.#parts.model, change);
     } catch (error) {
@@ -217,7 +217,7 @@ export class PreparedEvents {
     }
   }
 
-  #report(tx: Transaction, all: StoredChanges, results: readonly ChangeResult[]): void {
+  #report(tx: Transaction, all: StoredChanges, results: readonly TopicChangeResult[]): void {
     const { id, replyTo, changes } = all;
     tx.onDurable(() => {
       if (replyTo !== undefined) this.service.notify(replyTo, "applied", id, results);
@@ -236,6 +236,6 @@ export class PreparedEvents {
  * Returns a comparable form of a result, without fields that change over time, such as the state of
  * a replaced event.
  */
-function comparableResult({ receipt, count, error }: ChangeResult): string {
+function comparableResult({ receipt, count, error }: TopicChangeResult): string {
   return String([receipt?.partition, receipt?.offset, receipt?.duplicate, count, error?.code]);
 }

@@ -2,11 +2,11 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { awaitAllWrites } from "../../base/outcome.ts";
-import { encodePublishOptions, isReplacing } from "../../engine/events/publish-options.ts";
+import { encodePublishOptions, hasReplaceOption } from "../../engine/events/publish-options.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
 import { withScheduleTime } from "../../models/events/messages/schedule-time.ts";
-import { splitEncodedBatch, joinReceipts } from "../../engine/events/batch-parts.ts";
+import { splitEncodedBatch, mergeBatchReceipts } from "../../engine/events/batch-parts.ts";
 import type {
   BatchReceipt,
   PublishOptions,
@@ -94,7 +94,7 @@ export function eventsOfPublish({ call, args }: PublishCall, now: number): Event
   if (call !== "publishBatchEncoded") {
     const options: PublishOptions = args[1] ?? {};
     list.allowDuplicate = options.allowDuplicate === true;
-    list.replace = isReplacing(options.replace);
+    list.replace = hasReplaceOption(options.replace);
   }
   return list;
 }
@@ -152,5 +152,5 @@ export async function mergePublishParts(
   const [only, other] = sent;
   if (only !== undefined && other === undefined) return only;
   const receipts = (await awaitAllWrites(sent)) as BatchReceipt[];
-  return joinReceipts(receipts, (share, index) => shares[share]?.positions[index] ?? 0);
+  return mergeBatchReceipts(receipts, (share, index) => shares[share]?.positions[index] ?? 0);
 }

@@ -4,7 +4,7 @@
  * checked-publishes.ts).
  */
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { eventError } from "../../models/events/messages/event-error.ts";
+import { eventErrorNumber } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
@@ -24,7 +24,7 @@ import type { TopicRoutes } from "./topic-routes.ts";
 /** A shard number, or a topic whose events the meta shard must check for duplicates. */
 type Target = number | TopicLocation;
 
-export interface PublishRouterParts {
+export interface PublishRouterDependencies {
   readonly clock: Clock;
   readonly routes: TopicRoutes;
   readonly places: TopicLocations;
@@ -39,7 +39,7 @@ export interface PublishSender {
 }
 
 export class PublishRouter {
-  readonly #parts: PublishRouterParts;
+  readonly #parts: PublishRouterDependencies;
   /**
    * The number of requests that the meta shard is checking, by topic id. Later requests must not
    * overtake them.
@@ -51,7 +51,7 @@ export class PublishRouter {
    */
   readonly #waiting = new Map<string, Promise<unknown>>();
 
-  constructor(parts: PublishRouterParts) {
+  constructor(parts: PublishRouterDependencies) {
     this.#parts = parts;
   }
 
@@ -80,7 +80,7 @@ export class PublishRouter {
     const { bytes, count, error, topicStart, topicEnd } = eventsOfPublish(request, clock.now());
     const names = new Set<string>();
     for (let at = 0; at < count; at++) {
-      if (error[at] !== eventError.none) continue;
+      if (error[at] !== eventErrorNumber.none) continue;
       names.add(bytes.toString("utf8", topicStart[at], topicEnd[at]));
     }
     await create(Array.from(names, (name) => topicRef(namespaceId, name)));
@@ -159,7 +159,7 @@ function topicsOfEvents(events: EventList, topics: readonly (TopicLocation | und
   const byName = new Map(topics.map((topic) => [topic?.name, topic]));
   const own: (TopicLocation | undefined)[] = [];
   for (let at = 0; at < count; at++) {
-    if (error[at] !== eventError.none) own.push(undefined);
+    if (error[at] !== eventErrorNumber.none) own.push(undefined);
     else if (topics.length === 1) own.push(topics[0]);
     else own.push(byName.get(bytes.toString("utf8", topicStart[at], topicEnd[at])));
   }

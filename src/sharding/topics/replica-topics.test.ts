@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ReplicaNode } from "../../../test/support/replica-node.ts";
 import { Inbox, TopicShards } from "../../../test/support/sharded-topics.ts";
-import type { ScopedEvents } from "../../engine/events/events-service.ts";
+import type { NamespaceEventsApi } from "../../engine/events/events-service.ts";
 
-async function all(events: ScopedEvents, onEvent = async () => {}): Promise<unknown[]> {
+async function all(events: NamespaceEventsApi, onEvent = async () => {}): Promise<unknown[]> {
   const replayed = [];
   for await (const { id } of events.replay({ topic: "divided" })) {
     if (replayed.push(id) === 1) await onEvent();

@@ -3,19 +3,19 @@ import type { LinkService } from "../../cluster/links.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
 import type { OperationArguments } from "../../engine/operations/operation.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
-import { followerError } from "../../shard/follower-shard.ts";
-import type { ScopedEvents } from "../../engine/events/events-service.ts";
+import { leaderOnlyError } from "../../shard/follower-shard.ts";
+import type { NamespaceEventsApi } from "../../engine/events/events-service.ts";
 import { DividedGroups } from "./divided-groups.ts";
-import { routedEvents } from "./events-on-shards.ts";
+import { createRoutedEvents } from "./events-on-shards.ts";
 import { HostedStreams } from "./hosted-streams.ts";
 import { serveTopicParts } from "./part-calls.ts";
 import { PublishRouter } from "./publish-router.ts";
-import { serveWebhookCalls, routedWebhooks } from "./routed-webhooks.ts";
+import { serveWebhookCalls, createRoutedWebhookStore } from "./routed-webhooks.ts";
 import { isRemoteTopic, TopicLocations } from "./topic-locations.ts";
 import { serveTopicReads, ShardedTopicReads } from "./sharded-topic-reads.ts";
 import { TopicCalls } from "./topic-calls.ts";
 import { TopicCounts } from "./topic-counts.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { topicsByShard, partitionsOn, locationOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import { TopicRoutes } from "./topic-routes.ts";
@@ -48,10 +48,10 @@ export class ReplicaTopics {
    * readAll() is called.
    */
   shares: Shares = new Map();
-  readonly #parts: TopicParts & ReturnType<typeof offer>;
+  readonly #parts: TopicRoutingDependencies & ReturnType<typeof offer>;
   readonly #service: LinkService<Pick<ReplicaTopics, "has">>;
 
-  constructor(parts: TopicParts) {
+  constructor(parts: TopicRoutingDependencies) {
     this.#parts = { ...parts, ...offer(parts) };
     this.#service = parts.links.offer("copied topics", {
       has: (_from, shares) => this.has(shares),
@@ -73,11 +73,11 @@ export class ReplicaTopics {
   /**
    * Returns an events API with which a follower of the meta shard reads the topics of all shards.
    */
-  readAll(): { readonly events: ScopedEvents; readonly counts: TopicCounts["read"] } {
+  readAll(): { readonly events: NamespaceEventsApi; readonly counts: TopicCounts["read"] } {
     const parts = this.#parts;
     const routes = new CheckedRoutes(parts, (topics) => this.#checkOf(topics));
     const refuse = (): never => {
-      throw followerError();
+      throw leaderOnlyError();
     };
     const others = {
       places: new TopicLocations(parts, routes),
@@ -89,11 +89,11 @@ export class ReplicaTopics {
     const router = new PublishRouter({ ...shared, check: refuse, create: nothing });
     const outboxes = { catchUp: nothing };
     const routing = { ...shared, router, outboxes, groups: new DividedGroups(shared) };
-    parts.webhooks.store = routedWebhooks(routing, parts.webhookCalls);
+    parts.webhooks.store = createRoutedWebhookStore(routing, parts.webhookCalls);
     parts.monitors.useShardedReads(new ShardedTopicReads(routing));
     parts.shard.attach({ rebuild: () => this.#findPlaces(routes) });
     this.#findPlaces(routes);
-    const events = routedEvents(routing, parts.events);
+    const events = createRoutedEvents(routing, parts.events);
     return { events, counts: new TopicCounts(shared).read };
   }
 
@@ -127,7 +127,7 @@ type Topics = ReturnType<TopicCallScope["topics"]>;
 class CheckedRoutes extends TopicRoutes {
   readonly #checkOf: (topics: Topics) => () => Promise<void>;
 
-  constructor(parts: TopicParts, checkOf: (topics: Topics) => () => Promise<void>) {
+  constructor(parts: TopicRoutingDependencies, checkOf: (topics: Topics) => () => Promise<void>) {
     super(parts);
     this.#checkOf = checkOf;
   }
@@ -157,7 +157,7 @@ function sharesOf(topics: readonly TopicLocation[]): Shares {
   return new Map(shares);
 }
 
-function offer(parts: TopicParts) {
+function offer(parts: TopicRoutingDependencies) {
   return {
     calls: new TopicCalls(parts),
     streams: new HostedStreams(parts),

@@ -11,11 +11,11 @@ import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { unknownOutcomeError } from "../../base/outcome.ts";
-import { RESTART_MS_MAX } from "../../cluster/links.ts";
+import { RESTART_WAIT_MS_MAX } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import { checkId } from "../../engine/events/batch-queries.ts";
+import { checkIdFormat } from "../../engine/events/batch-queries.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { BatchInput } from "../../engine/events/results-api.ts";
 import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
@@ -28,8 +28,8 @@ import { invalidWriteError } from "../../shard/operation.ts";
 import type { DiscoveredLocks } from "../keys/discovered-locks.ts";
 import type { TopicLockRequest } from "../keys/several-keys.ts";
 import {
-  unknownToAborted,
-  abortToNotRun,
+  convertUnknownOutcomeToAbort,
+  convertAbortToNotRunError,
   reasonTopicsChanged,
   abortedError,
   reasonEnded,
@@ -40,9 +40,9 @@ import type { DeferredChanges } from "../transactions/cross-shard-transaction.ts
 import type { PreparedEvents } from "./prepared-events.ts";
 import { isRemoteTopic } from "./topic-locations.ts";
 import type { TopicLocations } from "./topic-locations.ts";
-import { batchChanges, changeByShard, topicNameOf } from "./topic-change.ts";
-import type { ChangeResult, ShardChange, TopicChange } from "./topic-change.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import { batchCreationChanges, splitChangeByShard, topicNameOf } from "./topic-change.ts";
+import type { TopicChangeResult, ShardTopicChange, TopicChange } from "./topic-change.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { isNewTopic, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { PlacementCalls } from "./topic-placer.ts";
@@ -51,31 +51,31 @@ import type { TopicRoutes } from "./topic-routes.ts";
 /** The maximum size of the changes, which equals the write limit of any interactive transaction. */
 const BYTES_MAX = 64 * 1024 * 1024;
 
-export interface RoutedChangesParts extends TopicParts {
+export interface RoutedChangesDependencies extends TopicRoutingDependencies {
   readonly routes: TopicRoutes;
   readonly places: TopicLocations;
   readonly preparedEvents: PreparedEvents;
   readonly placement: LinkService<PlacementCalls>;
 }
 
-export interface AddedChange {
+export interface PendingTopicChange {
   readonly change: TopicChange;
   /** Whether the commit waits for this change's results. */
   wantsResult?: boolean;
   isForeseen?: boolean;
   /** The result from each shard. */
-  readonly results: Map<number, ChangeResult>;
+  readonly results: Map<number, TopicChangeResult>;
 }
 
-type Shares = Map<number, (readonly [AddedChange, ShardChange])[]>;
+type Shares = Map<number, (readonly [PendingTopicChange, ShardTopicChange])[]>;
 
 export class RoutedChanges implements DeferredChanges {
-  readonly #parts: RoutedChangesParts;
+  readonly #parts: RoutedChangesDependencies;
   readonly #coordinator: Coordinator;
   readonly #isLocked: boolean;
   readonly #isUpgrading: boolean;
   readonly #names: TopicLockRequest["names"];
-  readonly #added: AddedChange[] = [];
+  readonly #added: PendingTopicChange[] = [];
   /** Changes that are not sent, but whose topics must also be ready at commit. */
   readonly #mentioned: TopicChange[] = [];
   /** The keys of the name rows of the batches that this transaction creates. */
@@ -83,7 +83,7 @@ export class RoutedChanges implements DeferredChanges {
   readonly #awaited: { shard: number; link: unknown; name: string; heard: Promise<true> }[] = [];
   #bytes = 0;
 
-  constructor(parts: RoutedChangesParts, coordinator: Coordinator, found?: DiscoveredLocks) {
+  constructor(parts: RoutedChangesDependencies, coordinator: Coordinator, found?: DiscoveredLocks) {
     this.#parts = parts;
     this.#coordinator = coordinator;
     this.#isLocked = coordinator.isLocked;
@@ -93,7 +93,7 @@ export class RoutedChanges implements DeferredChanges {
     coordinator.defer(this);
   }
 
-  add(given: TopicChange, bytes = 0): AddedChange {
+  add(given: TopicChange, bytes = 0): PendingTopicChange {
     if ((this.#bytes += bytes) > BYTES_MAX) this.#fail(invalidWriteError(this.#bytes, BYTES_MAX));
     const trace = given.kind === "publish" && activeTrace();
     const change = trace ? { ...given, options: { ...given.options, trace } } : given;
@@ -108,12 +108,13 @@ export class RoutedChanges implements DeferredChanges {
       shard: { tip, now },
       model,
     } = this.#parts;
-    checkId("Batch id", batch.id);
+    checkIdFormat("Batch id", batch.id);
     const name = batchKeys.name(namespaceId, batch.id);
     if (this.#batches.has(name) || tip.get(name) !== undefined) return;
     this.#batches.add(name);
     const number = model.results.batches.newNumber(tip);
-    for (const change of batchChanges(batch, { namespaceId, number, now })) this.add(change);
+    for (const change of batchCreationChanges(batch, { namespaceId, number, now }))
+      this.add(change);
   }
 
   mention(change: TopicChange): void {
@@ -149,7 +150,7 @@ export class RoutedChanges implements DeferredChanges {
    * Computes the results of the newest change before the commit. The commit fails if the actual
    * results differ.
    */
-  async predictResults(added: AddedChange): Promise<void> {
+  async predictResults(added: PendingTopicChange): Promise<void> {
     const name = topicNameOf(added.change);
     const related = this.#added.filter(({ change }) => (topicNameOf(change) ?? name) === name);
     const asked = Array.from(this.#shares(related) ?? this.#fail(), async ([shard, own]) => {
@@ -174,7 +175,7 @@ export class RoutedChanges implements DeferredChanges {
       const isStarted = [...this.#batches].some((name) => shard.tip.get(name) !== undefined);
       if (isStarted && isCronosError(error, "ALREADY_EXISTS"))
         throw abortedError(reasonTopicsChanged);
-      throw this.#isLocked ? abortToNotRun(error) : error;
+      throw this.#isLocked ? convertAbortToNotRunError(error) : error;
     } finally {
       for (const { name } of this.#awaited) preparedEvents.listeners.delete(name);
     }
@@ -186,7 +187,9 @@ export class RoutedChanges implements DeferredChanges {
     const work = async (): Promise<CommitResult | undefined> => {
       const shares = this.#shares(this.#added);
       if (shares === undefined) return undefined;
-      await this.#send(shares).catch((error: unknown) => Promise.reject(unknownToAborted(error)));
+      await this.#send(shares).catch((error: unknown) =>
+        Promise.reject(convertUnknownOutcomeToAbort(error)),
+      );
       this.#checkOpen();
       return commit();
     };
@@ -244,7 +247,11 @@ export class RoutedChanges implements DeferredChanges {
     const { clock, links } = this.#parts;
     for (const { shard, link, heard } of this.#awaited) {
       if (
-        await awaitWithTimeout(clock, links.linkToken(shard) === link ? RESTART_MS_MAX : 0, heard)
+        await awaitWithTimeout(
+          clock,
+          links.linkToken(shard) === link ? RESTART_WAIT_MS_MAX : 0,
+          heard,
+        )
       )
         continue;
       const text = `Transaction was committed, but shard ${shard} did not send its results`;
@@ -256,7 +263,7 @@ export class RoutedChanges implements DeferredChanges {
    * Groups the changes by shard. Returns undefined if a topic must first be consolidated on one
    * shard.
    */
-  #shares(some: readonly AddedChange[]): Shares | undefined {
+  #shares(some: readonly PendingTopicChange[]): Shares | undefined {
     const shares: Shares = new Map();
     for (const added of some) {
       const parts = this.#partsOf(added.change);
@@ -276,7 +283,7 @@ export class RoutedChanges implements DeferredChanges {
     // software version cannot apply prepared event changes.
     if (this.#isUpgrading && topic !== undefined && isRemoteTopic(topic)) return undefined;
     if (change.avoidsMeta === true && shardsOfTopic(topic).includes(META_SHARD)) return undefined;
-    return changeByShard(change, topic, this.#parts.clock.now());
+    return splitChangeByShard(change, topic, this.#parts.clock.now());
   }
 
   async #ready(): Promise<void> {
@@ -289,7 +296,7 @@ export class RoutedChanges implements DeferredChanges {
       for (const id of ids) await placement.call(META_SHARD, "gather", id);
       if (created.length > 0) await placement.call(META_SHARD, "settled", created);
     } catch (error) {
-      throw unknownToAborted(error);
+      throw convertUnknownOutcomeToAbort(error);
     }
     await routes.run({ topics: this.#topics }, async () => {});
   }
@@ -323,6 +330,6 @@ export class RoutedChanges implements DeferredChanges {
 
   #fail(error: unknown = abortedError(reasonTopicsChanged)): never {
     this.#checkOpen();
-    return this.#coordinator.fail(unknownToAborted(error));
+    return this.#coordinator.fail(convertUnknownOutcomeToAbort(error));
   }
 }

@@ -15,9 +15,9 @@ import type {
 import type { EventCounts } from "../../engine/events/event-counts.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
 import { DirectEvents } from "./direct-events.ts";
-import type { DirectEventsParts } from "./direct-events.ts";
+import type { DirectEventsDependencies } from "./direct-events.ts";
 import { DividedTopic } from "./divided-topic.ts";
-import type { DividedTopicParts } from "./divided-topic.ts";
+import type { DividedTopicDependencies } from "./divided-topic.ts";
 import { sumFields, mergeByKey, mergeGroupInfo, mergeTopicInfo } from "./merge-results.ts";
 import type { NewTopicPlacer } from "./new-topic-placer.ts";
 import type { OutboxSender } from "./outbox-sender.ts";
@@ -27,8 +27,8 @@ import type { TopicCallArguments, TopicCallName, TopicCallResult } from "./topic
 import { topicsByShard, isNewTopic, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicPlacer } from "./topic-placer.ts";
 
-export interface RoutedEventsParts
-  extends DirectEventsParts, Pick<DividedTopicParts, "topicParts"> {
+export interface RoutedEventsDependencies
+  extends DirectEventsDependencies, Pick<DividedTopicDependencies, "topicParts"> {
   readonly placer: Pick<TopicPlacer, "gather"> & Pick<NewTopicPlacer, "create" | "settled">;
   readonly outboxes: Pick<OutboxSender, "catchUp">;
 }
@@ -43,9 +43,9 @@ type Listing = "listTopics" | "listGroups" | "getGroup" | "listPartitions";
 
 /** Has a method for each operation that the operation table marks with `at: "custom"`. */
 export class RoutedEvents extends DirectEvents {
-  readonly #parts: RoutedEventsParts;
+  readonly #parts: RoutedEventsDependencies;
 
-  constructor(parts: RoutedEventsParts, local: EventsService) {
+  constructor(parts: RoutedEventsDependencies, local: EventsService) {
     super(parts, local);
     this.#parts = parts;
   }

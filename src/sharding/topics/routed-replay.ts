@@ -4,12 +4,12 @@
  * replayed.
  */
 import { CronosError } from "../../base/errors.ts";
-import { scheduleTime } from "../../models/events/messages/schedule-time.ts";
+import { readScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedEvent } from "../../engine/events/encoded-events.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
-import type { StreamParts } from "./routed-subscription.ts";
+import type { TopicStreamDependencies } from "./routed-subscription.ts";
 import { partitionShardsOf, shardsOfTopic } from "./topic-location.ts";
 
 /** The current page from one shard. An empty page means that the shard has no more events. */
@@ -22,7 +22,7 @@ interface Source {
 }
 
 export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
-  readonly #parts: StreamParts;
+  readonly #parts: TopicStreamDependencies;
   readonly #options: ReplayOptions;
   readonly #convert: (event: EncodedEvent) => Event;
   readonly #id: number;
@@ -35,7 +35,11 @@ export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
   #wakeUp: (() => void) | undefined;
   #isOver = false;
 
-  constructor(parts: StreamParts, options: ReplayOptions, convert: (each: EncodedEvent) => Event) {
+  constructor(
+    parts: TopicStreamDependencies,
+    options: ReplayOptions,
+    convert: (each: EncodedEvent) => Event,
+  ) {
     this.#parts = parts;
     this.#options = options;
     this.#convert = convert;
@@ -137,7 +141,7 @@ export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
 
 function timeOf(source: Source): number {
   const { bytes } = source.page[source.at] as EncodedEvent;
-  return (source.time ??= scheduleTime(bytes, 0, bytes.length));
+  return (source.time ??= readScheduleTime(bytes, 0, bytes.length));
 }
 
 function isBefore(one: Source, other: Source): boolean {

@@ -9,7 +9,7 @@ import { toCronosError } from "../../base/errors.ts";
 import { shardDownError } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
-import type { MovedMember } from "../../models/events/groups/group.ts";
+import type { MovedMemberState } from "../../models/events/groups/group.ts";
 import { randomName } from "../../models/events/groups/random-name.ts";
 import type {
   EncodedEventsApi,
@@ -24,13 +24,13 @@ import type { DividedGroups } from "./divided-groups.ts";
 import type { HostedStreams, TopicStreamMessage, SubscriptionCommand } from "./hosted-streams.ts";
 import type { TopicLocations } from "./topic-locations.ts";
 import type { TopicCalls } from "./topic-calls.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
-export interface StreamParts extends Pick<
-  TopicParts,
+export interface TopicStreamDependencies extends Pick<
+  TopicRoutingDependencies,
   "model" | "clock" | "links" | "random" | "isCopy"
 > {
   readonly routes: TopicRoutes;
@@ -52,19 +52,19 @@ interface SubscriptionRequest {
 export class RoutedSubscription implements EncodedSubscription {
   subscriptionId: string;
   warning?: string;
-  readonly #parts: StreamParts;
+  readonly #parts: TopicStreamDependencies;
   readonly #request: SubscriptionRequest;
   /** The per-shard subscriptions, by shard. */
   readonly #byShard = new Map<number, ShardSubscription>();
   readonly #queue: DeliveryQueue;
   #joining: Promise<void> | undefined;
   /** The combined member state from the shards that have closed the topic for a move. */
-  #moved: MovedMember | undefined;
+  #moved: MovedMemberState | undefined;
   #topicId: number | undefined;
   #isOver = false;
   #credits: number | undefined;
 
-  private constructor(parts: StreamParts, wanted: SubscriptionRequest) {
+  private constructor(parts: TopicStreamDependencies, wanted: SubscriptionRequest) {
     this.#parts = parts;
     this.#request = wanted;
     this.subscriptionId = wanted.options.subscriptionId ?? "";
@@ -72,7 +72,10 @@ export class RoutedSubscription implements EncodedSubscription {
     this.#queue = new DeliveryQueue({ ...parts, ...wanted, legs: this.#byShard, isJoining });
   }
 
-  static async open(parts: StreamParts, wanted: SubscriptionRequest): Promise<RoutedSubscription> {
+  static async open(
+    parts: TopicStreamDependencies,
+    wanted: SubscriptionRequest,
+  ): Promise<RoutedSubscription> {
     const subscription = new RoutedSubscription(parts, wanted);
     await subscription.#join(wanted.options).catch((error: unknown) => {
       subscription.#stop();
@@ -229,7 +232,7 @@ export class RoutedSubscription implements EncodedSubscription {
    * Saves the state of a per-shard subscription that a move has closed, and schedules one rejoin. A
    * move closes the topic on both its source and its target before either reopens it.
    */
-  #hasMoved(leg: ShardSubscription, member: MovedMember): void {
+  #hasMoved(leg: ShardSubscription, member: MovedMemberState): void {
     const before = this.#moved;
     const { routes, links } = this.#parts;
     leg.forget();

@@ -1,11 +1,11 @@
 /** Implements take(), which polls a topic for events, on whichever shards have the topic. */
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";
-import { TAKE_BYTES } from "../../engine/events/event-take.ts";
-import type { EncodedPoll, TakeOptions } from "../../engine/events/event-take.ts";
+import { POLL_BYTES_MAX } from "../../engine/events/event-take.ts";
+import type { EncodedPoll, EventPollOptions } from "../../engine/events/event-take.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { deliveryBytes } from "./hosted-streams.ts";
-import type { StreamParts } from "./routed-subscription.ts";
+import type { TopicStreamDependencies } from "./routed-subscription.ts";
 import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 
@@ -17,21 +17,24 @@ const notNow = { ok: false, error: "", delayMs: 0, isPostponed: true } as const;
  */
 type Taken = readonly EncodedDelivery[] | undefined;
 
-export function routedTake(parts: StreamParts, options: TakeOptions): EncodedPoll {
+export function startRoutedTake(
+  parts: TopicStreamDependencies,
+  options: EventPollOptions,
+): EncodedPoll {
   return new RoutedTake(parts, options);
 }
 
 class RoutedTake implements EncodedPoll {
   readonly taken: Promise<readonly EncodedDelivery[]>;
-  readonly #parts: StreamParts;
-  readonly #options: TakeOptions;
+  readonly #parts: TopicStreamDependencies;
+  readonly #options: EventPollOptions;
   readonly #id: number;
   readonly #until: number;
   /** The shards with a request in flight. */
   readonly #shards = new Set<number>();
   #isCancelled = false;
 
-  constructor(parts: StreamParts, options: TakeOptions) {
+  constructor(parts: TopicStreamDependencies, options: EventPollOptions) {
     this.#parts = parts;
     this.#options = options;
     this.#id = parts.streams.newId();
@@ -81,7 +84,7 @@ class RoutedTake implements EncodedPoll {
       });
       taken.push(...(more ?? []));
       const bytes = taken.reduce((sum, each) => sum + deliveryBytes(each), 0);
-      if (taken.length >= count || bytes >= TAKE_BYTES) break;
+      if (taken.length >= count || bytes >= POLL_BYTES_MAX) break;
     }
     return taken;
   }

@@ -6,15 +6,15 @@ import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { WebhookRef, WebhookStore } from "../../engine/webhooks/webhooks.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { RoutedEventsParts } from "./routed-events.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { RoutedEventsDependencies } from "./routed-events.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { shardOfPartition } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 
 export function serveWebhookCalls({
   links,
   webhooks: { localStore: own },
-}: TopicParts): LinkService<WebhookStore> {
+}: TopicRoutingDependencies): LinkService<WebhookStore> {
   return links.offer<WebhookStore>("webhooks", {
     list: (_from, namespaceId) => own.list(namespaceId),
     put: (_from, place, request) => own.put(place, request),
@@ -26,8 +26,8 @@ export function serveWebhookCalls({
  * Returns the meta shard's webhook store, which routes each call to the shard of the webhook's
  * topic.
  */
-export function routedWebhooks(
-  parts: RoutedEventsParts,
+export function createRoutedWebhookStore(
+  parts: RoutedEventsDependencies,
   service: LinkService<WebhookStore>,
 ): WebhookStore {
   const { routes, places, placer, links } = parts;

@@ -41,10 +41,10 @@ import {
   mergeTopicStatus,
 } from "./merge-results.ts";
 import { mergePages } from "./merge-pages.ts";
-import { routedWatch } from "./routed-watch.ts";
-import type { StreamParts } from "./routed-subscription.ts";
+import { startRoutedWatch } from "./routed-watch.ts";
+import type { TopicStreamDependencies } from "./routed-subscription.ts";
 import { runTaskStepOnShard } from "./step-on-shard.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { topicsByShard, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 
 /**
@@ -58,7 +58,7 @@ type Name = Exclude<keyof LocalTopicReads, "watch">;
 type Result<Read extends Name> = Awaited<ReturnType<LocalTopicReads[Read]>>;
 type Reads = LinkService<{ read(name: Name, args: readonly unknown[]): unknown }>;
 
-export function serveTopicReads({ links, monitors, shard }: TopicParts): Reads {
+export function serveTopicReads({ links, monitors, shard }: TopicRoutingDependencies): Reads {
   return links.offer("topic reads", {
     read: async (_from, name, args) => {
       const result: unknown = await Reflect.apply(monitors.local[name], monitors.local, args);
@@ -69,9 +69,9 @@ export function serveTopicReads({ links, monitors, shard }: TopicParts): Reads {
 }
 
 export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
-  readonly #parts: Omit<StreamParts, "namespaceId"> & { readonly reads: Reads };
+  readonly #parts: Omit<TopicStreamDependencies, "namespaceId"> & { readonly reads: Reads };
 
-  constructor(parts: Omit<StreamParts, "namespaceId"> & { readonly reads: Reads }) {
+  constructor(parts: Omit<TopicStreamDependencies, "namespaceId"> & { readonly reads: Reads }) {
     this.#parts = parts;
   }
 
@@ -204,7 +204,7 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
   }
 
   watch(topicId: number, watcher: EventWatcher): () => void {
-    return routedWatch(this.#parts, topicId, watcher);
+    return startRoutedWatch(this.#parts, topicId, watcher);
   }
 
   step(task: BulkTaskRow) {

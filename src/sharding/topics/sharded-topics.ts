@@ -6,26 +6,26 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
-import type { ScopedEvents } from "../../engine/events/events-service.ts";
+import type { NamespaceEventsApi } from "../../engine/events/events-service.ts";
 import type { DiscoveredLocks } from "../keys/discovered-locks.ts";
 import type { LocalShard } from "../links/local-shard.ts";
 import type { Coordinator } from "../transactions/coordinator.ts";
-import { CheckedPublishes } from "./checked-publishes.ts";
-import type { DirectEventsParts } from "./direct-events.ts";
+import { DeduplicatingPublisher } from "./checked-publishes.ts";
+import type { DirectEventsDependencies } from "./direct-events.ts";
 import { DividedGroups } from "./divided-groups.ts";
-import { directEvents, routedEvents } from "./events-on-shards.ts";
-import { HeldTopics } from "./held-topics.ts";
+import { createDirectEvents, createRoutedEvents } from "./events-on-shards.ts";
+import { TopicLocks } from "./held-topics.ts";
 import { HostedStreams } from "./hosted-streams.ts";
 import { OutboxSender } from "./outbox-sender.ts";
 import { serveTopicParts } from "./part-calls.ts";
 import { PreparedEvents } from "./prepared-events.ts";
-import type { PreparedEventsParts } from "./prepared-events.ts";
+import type { PreparedEventsDependencies } from "./prepared-events.ts";
 import { PublishRouter } from "./publish-router.ts";
-import type { PublishRouterParts } from "./publish-router.ts";
+import type { PublishRouterDependencies } from "./publish-router.ts";
 import { RoutedChanges } from "./routed-changes.ts";
-import type { RoutedChangesParts } from "./routed-changes.ts";
-import type { RoutedEventsParts } from "./routed-events.ts";
-import { serveWebhookCalls, routedWebhooks } from "./routed-webhooks.ts";
+import type { RoutedChangesDependencies } from "./routed-changes.ts";
+import type { RoutedEventsDependencies } from "./routed-events.ts";
+import { serveWebhookCalls, createRoutedWebhookStore } from "./routed-webhooks.ts";
 import { TopicLocations } from "./topic-locations.ts";
 import { serveTopicReads, ShardedTopicReads } from "./sharded-topic-reads.ts";
 import { TopicCalls } from "./topic-calls.ts";
@@ -33,34 +33,34 @@ import { TopicCopier } from "./topic-copier.ts";
 import { TopicCounts } from "./topic-counts.ts";
 import { TopicLoads } from "./topic-loads.ts";
 import { TopicMover } from "./topic-mover.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { isNewTopic, locationOfTopic, shardOfPartition } from "./topic-location.ts";
 import { TopicPlacer } from "./topic-placer.ts";
-import type { PlacementCalls, TopicPlacerParts } from "./topic-placer.ts";
+import type { PlacementCalls, TopicPlacerDependencies } from "./topic-placer.ts";
 import { TopicRoutes } from "./topic-routes.ts";
 
-type ShardedTopicsParts = PreparedEventsParts &
+type ShardedTopicsDependencies = PreparedEventsDependencies &
   Pick<LocalShard, "held" | "tasks"> &
-  Pick<TopicPlacerParts, "owners" | "loadBalancer"> &
-  Pick<DirectEventsParts, "checkCurrent">;
+  Pick<TopicPlacerDependencies, "owners" | "loadBalancer"> &
+  Pick<DirectEventsDependencies, "checkCurrent">;
 
 export class ShardedTopics {
   /**
    * The routed events API. The meta shard supports all calls, and other shards only the calls of
    * DirectEvents.
    */
-  readonly events: ScopedEvents;
+  readonly events: NamespaceEventsApi;
   /** Only the meta shard has a placer. */
   readonly placer: TopicPlacer | undefined;
   readonly places: TopicLocations;
   readonly counts: TopicCounts["read"];
   onMoved: TopicMover["onMoved"] = () => {};
-  readonly #parts: TopicParts;
+  readonly #parts: TopicRoutingDependencies;
   readonly #routes: TopicRoutes;
-  readonly #changing: RoutedChangesParts;
+  readonly #changing: RoutedChangesDependencies;
 
-  constructor(given: ShardedTopicsParts) {
-    const parts = { ...given, heldTopics: new HeldTopics(given.held) };
+  constructor(given: ShardedTopicsDependencies) {
+    const parts = { ...given, heldTopics: new TopicLocks(given.held) };
     const routes = new TopicRoutes(parts);
     const calls = new TopicCalls(parts);
     const copies = new TopicCopier(parts);
@@ -73,7 +73,7 @@ export class ShardedTopics {
     const places = new TopicLocations(parts, routes);
     const topicParts = serveTopicParts(parts);
     this.places = places;
-    const placer: RoutedEventsParts["placer"] = {
+    const placer: RoutedEventsDependencies["placer"] = {
       gather: (topic) => this.placer?.gather(topic),
       create: async (refs, settings) => this.placer?.newTopics.create(refs, settings),
       settled: async (refs) => this.placer?.newTopics.settled(refs),
@@ -90,25 +90,25 @@ export class ShardedTopics {
     const outboxes = new OutboxSender({ ...parts, places, changesOf: this.changesOf });
     const shared = { ...parts, routes, places, calls, streams, topicParts, placer, outboxes };
     this.#changing = { ...shared, placement, preparedEvents: new PreparedEvents(parts) };
-    const checked = new CheckedPublishes(shared);
-    const checks = parts.links.offer<Pick<CheckedPublishes, "publish">>("checked publishes", {
+    const checked = new DeduplicatingPublisher(shared);
+    const checks = parts.links.offer<Pick<DeduplicatingPublisher, "publish">>("checked publishes", {
       publish: (_from, topic, request) => checked.publish(topic, request),
     });
-    const check: PublishRouterParts["check"] = (topic, request) => {
+    const check: PublishRouterDependencies["check"] = (topic, request) => {
       return checks.call(META_SHARD, "publish", locationOfTopic(topic), request);
     };
     const router = new PublishRouter({ ...shared, check, create });
     const routing = { ...shared, router, groups: new DividedGroups(shared) };
     const webhookCalls = serveWebhookCalls(parts);
     if (parts.links.own !== META_SHARD) {
-      this.events = directEvents(routing, parts.events);
+      this.events = createDirectEvents(routing, parts.events);
       return;
     }
     const mover = new TopicMover({ ...shared, copies });
     mover.onMoved = (moved) => this.onMoved(moved);
     this.placer = new TopicPlacer({ ...shared, mover, loads });
-    this.events = streams.routed = calls.routed = routedEvents(routing, parts.events);
-    parts.webhooks.store = routedWebhooks(routing, webhookCalls);
+    this.events = streams.routed = calls.routed = createRoutedEvents(routing, parts.events);
+    parts.webhooks.store = createRoutedWebhookStore(routing, webhookCalls);
     parts.monitors.useShardedReads(new ShardedTopicReads({ ...routing, reads }));
   }
 

@@ -4,15 +4,15 @@
 import { isBytes } from "../../base/any-realm.ts";
 import { stringifyIfNumber } from "../../base/number-text.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
-import { readJson } from "../../models/events/topics/rows.ts";
-import type { ChangeResult, ShardChange } from "./topic-change.ts";
+import { decodeJsonRowValue } from "../../models/events/topics/rows.ts";
+import type { TopicChangeResult, ShardTopicChange } from "./topic-change.ts";
 
-export type StoredChange = ShardChange & {
+export type StoredChange = ShardTopicChange & {
   readonly topicId?: number | undefined;
   /** The per-event ids of a delivery of several events. See OpenDeliveries.singleIds(). */
   readonly singleIds?: readonly string[] | undefined;
   /** The result that the change had when it was prepared. */
-  readonly tried?: ChangeResult | undefined;
+  readonly tried?: TopicChangeResult | undefined;
 };
 
 export interface StoredChanges {
@@ -35,7 +35,9 @@ export function encodeChanges(stored: StoredChanges): Buffer {
 }
 
 export function decodeChanges(bytes: Buffer): StoredChanges {
-  return withPayloads(readJson(bytes), (payload) => Buffer.from(String(payload), "base64"));
+  return withPayloads(decodeJsonRowValue(bytes), (payload) =>
+    Buffer.from(String(payload), "base64"),
+  );
 }
 
 function withPayloads(stored: StoredChanges, convert: (payload: Payload) => Payload) {

@@ -7,9 +7,9 @@ import { eventOperation } from "../../engine/operations/event-operations.ts";
 import { methodInvoker } from "../../engine/operations/operation.ts";
 import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
+import type { EventsService, NamespaceEventsApi } from "../../engine/events/events-service.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 
 /**
  * The names of the events API's asynchronous methods, whose arguments and results can be sent
@@ -40,11 +40,11 @@ interface Calls {
 
 export class TopicCalls {
   /** The events API that routes to all shards. Only the meta shard has it. */
-  routed: ScopedEvents | undefined;
+  routed: NamespaceEventsApi | undefined;
   readonly #service: LinkService<Calls>;
-  readonly #parts: TopicParts;
+  readonly #parts: TopicRoutingDependencies;
 
-  constructor(parts: TopicParts) {
+  constructor(parts: TopicRoutingDependencies) {
     const { links, events } = (this.#parts = parts);
     // Check that the namespace still exists. The caller may not know yet that it was removed, and a
     // publish would create a topic in it.
@@ -91,7 +91,7 @@ export class TopicCalls {
     const { heldTopics, model } = this.#parts;
     const call = (): unknown => Reflect.apply(events[name], events, args);
     // Rerun a publish that finds the topic's offsets locked by a transaction. See
-    // HeldTopics.requireOffsets().
+    // TopicLocks.requireOffsets().
     const publish = (): Promise<unknown> => {
       return Promise.resolve(call()).catch((error: unknown) => {
         return error instanceof RowsLockedError ? error.rerun(publish) : Promise.reject(error);

@@ -7,7 +7,7 @@ import type { CronosError } from "../../base/errors.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import type { Actor } from "../../engine/auth/audit-log.ts";
 import type { PublishReceipt } from "../../engine/events/events-api.ts";
-import { routedEventsScope } from "../../engine/events/events-scope.ts";
+import { createRoutedEventsScope } from "../../engine/events/events-scope.ts";
 import type { DuplicatePrediction } from "../../engine/events/duplicate-prediction.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { BatchInput } from "../../engine/events/results-api.ts";
@@ -16,7 +16,7 @@ import type { EventChange } from "../../engine/library/event-change.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
-import { batchRecord } from "../../models/events/results/batches.ts";
+import { createBatchRecord } from "../../models/events/results/batches.ts";
 import type { BatchRecord, NewBatchChildren } from "../../models/events/results/batches.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -25,7 +25,7 @@ import type { PublishCall } from "./publish-call.ts";
 import { partitionsOn, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 
-export interface ChangeOptions {
+export interface TopicChangeOptions {
   readonly namespaceId: number;
   /** The namespace's name. The transaction fails if it no longer resolves to `namespaceId`. */
   readonly namespace?: string | undefined;
@@ -47,7 +47,8 @@ export interface ChangeOptions {
   readonly actor?: Actor;
 }
 
-export type TopicChange = (Exclude<EventChange, { kind: "batch" }> | BatchChange) & ChangeOptions;
+export type TopicChange = (Exclude<EventChange, { kind: "batch" }> | BatchChange) &
+  TopicChangeOptions;
 
 /** One of the steps that create a batch, or a message from a shard's outbox. */
 export type BatchChange =
@@ -56,18 +57,18 @@ export type BatchChange =
   | { readonly kind: "record"; readonly batch: BatchRecord }
   | { readonly kind: "message"; readonly message: OutboxMessage };
 
-export interface ChangeResult {
+export interface TopicChangeResult {
   readonly receipt?: PublishReceipt;
   readonly count?: number;
   readonly error?: Pick<CronosError, "code" | "message">;
 }
 
 /** The part of a change that is sent to one shard. */
-export type ShardChange = TopicChange & {
+export type ShardTopicChange = TopicChange & {
   /** The partitions that the shard must have, if the topic is divided. */
   readonly partitions?: readonly number[] | undefined;
   /** The result that a script has already seen, which the commit must reproduce. */
-  readonly foreseen?: ChangeResult | undefined;
+  readonly foreseen?: TopicChangeResult | undefined;
 };
 
 /**
@@ -98,10 +99,10 @@ export function applyTopicChange(
   tx: Transaction,
   model: EventsModel,
   change: TopicChange,
-): ChangeResult {
+): TopicChangeResult {
   const { namespaceId } = change;
   const { results } = model;
-  const events = routedEventsScope(model, tx, namespaceId);
+  const events = createRoutedEventsScope(model, tx, namespaceId);
   if (change.kind === "publish") return { receipt: events.publish(change.event, change.options) };
   if ("selector" in change) return { count: applyEventChange(events, change) as number };
   if (change.kind === "settle") applyEventChange(events, change);
@@ -113,11 +114,11 @@ export function applyTopicChange(
 }
 
 /** Splits a change by shard. Returns undefined if it needs its topic consolidated on one shard. */
-export function changeByShard(
+export function splitChangeByShard(
   change: TopicChange,
   topic: TopicLocation | undefined,
   now: number,
-): (readonly [shard: number, change: ShardChange])[] | undefined {
+): (readonly [shard: number, change: ShardTopicChange])[] | undefined {
   const homes = topic?.homes;
   if (topic === undefined || homes === undefined) return [[shardOfPartition(topic), change]];
   const on = (shard: number, own = change) => {
@@ -148,7 +149,7 @@ function publishCallOf(change: TopicChange): PublishCall | undefined {
  * Returns the changes that create a batch: the children of each topic, the join event, and the
  * batch's record on the meta shard.
  */
-export function batchChanges(
+export function batchCreationChanges(
   { id, children, join, onFailure }: BatchInput,
   { namespaceId, number, now }: Record<"namespaceId" | "number" | "now", number>,
 ): TopicChange[] {
@@ -159,7 +160,7 @@ export function batchChanges(
     return { kind: "children", namespaceId, topic, number, events, indexes };
   });
   const cancelsRest = onFailure === "cancel-rest";
-  const batch = batchRecord({ namespaceId, id, children, join, cancelsRest }, number, now);
+  const batch = createBatchRecord({ namespaceId, id, children, join, cancelsRest }, number, now);
   parts.push({ kind: "join", namespaceId, event: join }, { kind: "record", namespaceId, batch });
   return parts;
 }

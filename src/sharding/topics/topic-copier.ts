@@ -11,7 +11,7 @@ import { keyU32, readKeyU16 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { outlivesMove } from "../../models/events/topic-lifecycle.ts";
+import { survivesTopicMove } from "../../models/events/topic-lifecycle.ts";
 import type { GroupRow } from "../../models/events/groups/group.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { Block } from "../../models/events/topics/block.ts";
@@ -19,14 +19,14 @@ import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
 import { deleteOtherPartitions } from "../../models/events/topics/divided-rows.ts";
 import {
   blockKeyOffset,
-  blockPrefix,
+  allBlocksPrefix,
   deliverySecretKey,
   groupKey,
   groupKeyName,
   groupsPrefix,
-  jsonValue,
+  encodeJsonRowValue,
   prefixEnd,
-  readJson,
+  decodeJsonRowValue,
   schedulesPrefix,
   webhookPrefix,
 } from "../../models/events/topics/rows.ts";
@@ -37,10 +37,10 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { readShardIdentity } from "../../engine/layout/rows.ts";
 import type { ShardIdentity } from "../../engine/layout/rows.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { RowMover } from "../moves/row-mover.ts";
-import type { CopyProgress, CopyPiece } from "../moves/row-sender.ts";
-import { topicRows } from "./moving-topic.ts";
+import type { CopyProgress, CopiedRowBatch } from "../moves/row-sender.ts";
+import { movingTopicRows } from "./moving-topic.ts";
 import type { MovingTopic } from "./moving-topic.ts";
 
 /** How long a move waits for deliveries that it would have to revoke. */
@@ -107,7 +107,7 @@ export interface TopicCopyCalls {
 
 export class TopicCopier {
   readonly service: LinkService<TopicCopyCalls>;
-  readonly #parts: TopicParts;
+  readonly #parts: TopicRoutingDependencies;
   readonly #rows: RowMover<MovingTopic, TopicRow>;
   /** Whether this shard is sending only some partitions of a topic. */
   #sendsPart = false;
@@ -119,7 +119,7 @@ export class TopicCopier {
   /** The topic whose deliveries were stopped. */
   #quieted: Topic | undefined;
 
-  constructor(parts: TopicParts) {
+  constructor(parts: TopicRoutingDependencies) {
     const { links, shard, model } = parts;
     this.#parts = parts;
     if (links.own !== META_SHARD) {
@@ -128,7 +128,7 @@ export class TopicCopier {
     this.#rows = new RowMover<MovingTopic, TopicRow>(parts, {
       name: "topic rows",
       interrupted,
-      rowsOf: ({ topicId, part }) => topicRows({ topicId: this.#topic(topicId).id, part }),
+      rowsOf: ({ topicId, part }) => movingTopicRows({ topicId: this.#topic(topicId).id, part }),
       stateOf: ({ topicId }) => this.#topic(topicId).row,
       lastWrite: () => shard.tipDurable(),
       store: (tx, row) => this.#storeRow(tx, row),
@@ -241,7 +241,7 @@ export class TopicCopier {
     topic.isLeaving = true;
     const isQuiet = (): boolean => {
       const out = [...model.dispatcher.open];
-      return out.every((delivery) => delivery.group.topic !== topic || outlivesMove(delivery));
+      return out.every((delivery) => delivery.group.topic !== topic || survivesTopicMove(delivery));
     };
     const until = clock.monotonic() + QUIET_MS_MAX;
     while (!isQuiet() && clock.monotonic() < until) await sleep(clock, QUIET_POLL_MS);
@@ -302,7 +302,7 @@ export class TopicCopier {
     return this.#execute((tx) => {
       const own = groupsIn(tx, this.#topic(topicId).id);
       for (const [name, row] of groups) {
-        if (!own.has(name)) tx.put(groupKey(topicId, name), jsonValue(row));
+        if (!own.has(name)) tx.put(groupKey(topicId, name), encodeJsonRowValue(row));
       }
     });
   }
@@ -314,11 +314,11 @@ export class TopicCopier {
     model.catalog.replace(tx, ref, { ...row, homes: undefined, held: undefined, away: links.own });
   }
 
-  #indexIds({ rows }: CopyPiece, row: TopicRow): void {
+  #indexIds({ rows }: CopiedRowBatch, row: TopicRow): void {
     const { model, shard } = this.#parts;
     const whole = { ...row, homes: undefined, held: undefined, away: undefined };
     const copy = new Topic(this.#topic(row.id).ref, whole);
-    const blocks = blockPrefix + keyU32(row.id);
+    const blocks = allBlocksPrefix + keyU32(row.id);
     for (const [key, value] of rows) {
       if (value === undefined || !key.startsWith(blocks)) continue;
       const partition = copy.partition(readKeyU16(key, blocks.length));
@@ -354,7 +354,10 @@ export class TopicCopier {
  * Returns the reason why a topic cannot be divided, if any. Each feature that prevents it would
  * need round trips between its shards.
  */
-export function whyIndivisible({ model, shard }: TopicParts, topic: Topic): string | undefined {
+export function whyIndivisible(
+  { model, shard }: TopicRoutingDependencies,
+  topic: Topic,
+): string | undefined {
   const has = (prefix: Key): boolean => {
     return [...shard.tip.range(prefix, prefixEnd(prefix), { limit: 1 })].length > 0;
   };
@@ -368,7 +371,9 @@ export function whyIndivisible({ model, shard }: TopicParts, topic: Topic): stri
 
 function groupsIn(view: ReadView, topicId: number): NamedGroups {
   const rows = view.range(groupsPrefix(topicId), prefixEnd(groupsPrefix(topicId)));
-  return new Map(Array.from(rows, ([key, row]) => [groupKeyName(key), readJson<GroupRow>(row)]));
+  return new Map(
+    Array.from(rows, ([key, row]) => [groupKeyName(key), decodeJsonRowValue<GroupRow>(row)]),
+  );
 }
 
 function interrupted(): CronosError {

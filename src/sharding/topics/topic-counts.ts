@@ -7,22 +7,22 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { sumFields } from "./merge-results.ts";
 import { perShardCountNames } from "./routed-events.ts";
 import type { TopicCalls } from "./topic-calls.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
 /** The timeout after which a shard's last known counts are used. */
 const COUNTS_MS_MAX = 1_000;
 
-interface CountsParts extends Pick<TopicParts, "clock" | "events"> {
+interface CountsDependencies extends Pick<TopicRoutingDependencies, "clock" | "events"> {
   readonly routes: TopicRoutes;
   readonly calls: TopicCalls;
 }
 
 export class TopicCounts {
-  readonly #parts: CountsParts;
+  readonly #parts: CountsDependencies;
   readonly #last = new Map<number, EventCounts>();
 
-  constructor(parts: CountsParts) {
+  constructor(parts: CountsDependencies) {
     this.#parts = parts;
   }
 

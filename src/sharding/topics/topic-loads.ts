@@ -5,7 +5,7 @@ import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/co
 import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { whyIndivisible } from "./topic-copier.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 
 const REPORT_MS = 1_000;
 const REPLY_MS_MAX = 1_000;
@@ -56,13 +56,13 @@ interface Calls {
 }
 
 export class TopicLoads {
-  readonly #parts: TopicParts;
+  readonly #parts: TopicRoutingDependencies;
   readonly #service: LinkService<Calls>;
   /** The publish counts that all shards have reported since the last take(), by topic id. */
   readonly #published = new Map<number, TopicPublishCount>();
   #timer: Timer | undefined;
 
-  constructor(parts: TopicParts) {
+  constructor(parts: TopicRoutingDependencies) {
     const { model, links, metrics } = parts;
     this.#parts = parts;
     if (links.own === META_SHARD) this.#collectLater();

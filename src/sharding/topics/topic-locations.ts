@@ -8,18 +8,22 @@
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { topicRefName, namespaceOf, topicRef } from "../../models/events/messages/topic-ref.ts";
+import {
+  topicRefName,
+  topicRefNamespaceId,
+  topicRef,
+} from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { locationOfTopic, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
-import type { HeldCalls, TopicRoutes } from "./topic-routes.ts";
+import type { PausedCallKind, TopicRoutes } from "./topic-routes.ts";
 
 /** How long a move waits for a process that does not reply. */
 const DRAIN_MS_MAX = 2_000;
 
-type Hold = readonly [topicId: number, what: HeldCalls] | undefined;
+type Hold = readonly [topicId: number, what: PausedCallKind] | undefined;
 
 interface Calls {
   /**
@@ -42,7 +46,7 @@ interface Calls {
 export class TopicLocations {
   /** Grows whenever a topic is added, moved or removed. */
   version = 0;
-  readonly #parts: TopicParts;
+  readonly #parts: TopicRoutingDependencies;
   readonly #routes: TopicRoutes;
   readonly #service: LinkService<Calls>;
   /** This process's copy of the locations. The meta shard uses its catalog instead. */
@@ -53,7 +57,7 @@ export class TopicLocations {
   readonly #upgraded = new Set<number>();
   #hold: Hold;
 
-  constructor(parts: TopicParts, routes: TopicRoutes) {
+  constructor(parts: TopicRoutingDependencies, routes: TopicRoutes) {
     const { links, model, shard } = parts;
     this.#parts = parts;
     this.#routes = routes;
@@ -147,7 +151,7 @@ export class TopicLocations {
     const isRefused = outcomeOfFailedCall(error) === "moved";
     if (!isRefused || this.isUpgrading) return false;
     await this.#service.call(META_SHARD, "announced", ref);
-    return this.find(namespaceOf(ref), topicRefName(ref)) !== undefined;
+    return this.find(topicRefNamespaceId(ref), topicRefName(ref)) !== undefined;
   }
 
   /** Announces a topic's new location or its removal to all processes. Runs on the meta shard. */

@@ -20,7 +20,7 @@ import { runMove } from "../moves/run-move.ts";
 import { isRemoteTopic } from "./topic-locations.ts";
 import type { TopicLocations } from "./topic-locations.ts";
 import type { TopicAssignment, NewTopic, TopicCopier } from "./topic-copier.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import {
   topicsByShard,
   partitionShardsOf,
@@ -61,7 +61,7 @@ export interface MovedTopic {
   readonly to: number;
 }
 
-export interface TopicMoverParts extends TopicParts {
+export interface TopicMoverDependencies extends TopicRoutingDependencies {
   readonly tasks: BackgroundTasks;
   readonly routes: TopicRoutes;
   readonly places: TopicLocations;
@@ -70,7 +70,7 @@ export interface TopicMoverParts extends TopicParts {
 
 export class TopicMover {
   onMoved: (moved: MovedTopic) => void = () => {};
-  readonly #parts: TopicMoverParts;
+  readonly #parts: TopicMoverDependencies;
   #last: Promise<unknown> = Promise.resolve();
   #moving: number | undefined;
   /** The time left for each delivery, once the topic is closed. */
@@ -80,7 +80,7 @@ export class TopicMover {
   /** The number of required moves that are queued or running. */
   #needed = 0;
 
-  constructor(parts: TopicMoverParts) {
+  constructor(parts: TopicMoverDependencies) {
     const { model, links, shard, routes, places } = parts;
     this.#parts = parts;
     for (const topic of Array.from(model.catalog.topics())) {

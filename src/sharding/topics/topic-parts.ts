@@ -11,9 +11,9 @@ import type { EngineMetrics } from "../../engine/common/metrics.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
 import type { MonitorService } from "../../engine/monitor/monitors.ts";
 import type { Webhooks } from "../../engine/webhooks/webhooks.ts";
-import type { HeldTopics } from "./held-topics.ts";
+import type { TopicLocks } from "./held-topics.ts";
 
-export interface EventParts {
+export interface LocalEventDependencies {
   readonly shard: Shard;
   readonly model: EventsModel;
   /** The local events service, which does not route to other shards. */
@@ -23,7 +23,7 @@ export interface EventParts {
   readonly metrics: EngineMetrics;
 }
 
-export interface TopicParts extends EventParts {
+export interface TopicRoutingDependencies extends LocalEventDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly links: Links;
@@ -32,6 +32,6 @@ export interface TopicParts extends EventParts {
   /**
    * The topics that prepared transactions have locked. Replicas that serve stale reads have none.
    */
-  readonly heldTopics?: HeldTopics;
+  readonly heldTopics?: TopicLocks;
   readonly warn: (message: string) => void;
 }

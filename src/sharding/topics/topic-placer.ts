@@ -11,14 +11,14 @@ import type { Timer } from "../../ports/clock.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
 import type { LoadUnit } from "../placement/next-move.ts";
 import { NewTopicPlacer } from "./new-topic-placer.ts";
-import type { NewTopicPlacerParts } from "./new-topic-placer.ts";
+import type { NewTopicPlacerDependencies } from "./new-topic-placer.ts";
 import type { TopicLocations } from "./topic-locations.ts";
 import type { TopicLoads } from "./topic-loads.ts";
 import type { TopicMover } from "./topic-mover.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { partitionShardsOf, partitionsOn, shardsOfTopic } from "./topic-location.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
-import { topicUnits } from "./topic-units.ts";
+import { loadUnitsOfTopic } from "./topic-units.ts";
 
 const POLL_MS = 1_000;
 
@@ -27,12 +27,12 @@ export interface PlacementCalls extends Pick<NewTopicPlacer, "create" | "settled
   gather(topicId: number): void;
 }
 
-export interface TopicPlacerParts extends TopicParts {
+export interface TopicPlacerDependencies extends TopicRoutingDependencies {
   readonly routes: TopicRoutes;
   readonly places: TopicLocations;
   readonly mover: TopicMover;
   readonly loads: TopicLoads;
-  readonly host: NewTopicPlacerParts["host"];
+  readonly host: NewTopicPlacerDependencies["host"];
   readonly outboxes: { flushAll(): Promise<void> };
   readonly loadBalancer: LoadBalancer;
   /** Returns the shards that own hash slots both now and in the shard plan. */
@@ -41,7 +41,7 @@ export interface TopicPlacerParts extends TopicParts {
 
 export class TopicPlacer {
   readonly newTopics: NewTopicPlacer;
-  readonly #parts: TopicPlacerParts;
+  readonly #parts: TopicPlacerDependencies;
   /**
    * The ids of the topics that have bindings. They are remembered because a binding can leave its
    * group temporarily.
@@ -59,7 +59,7 @@ export class TopicPlacer {
   /** The reason why the last manual move failed, if it did. */
   problem: string | undefined;
 
-  constructor(parts: TopicPlacerParts) {
+  constructor(parts: TopicPlacerDependencies) {
     const { model, clock } = parts;
     this.#parts = parts;
     this.#timer = clock.after(POLL_MS, () => this.#poll());
@@ -176,7 +176,7 @@ export class TopicPlacer {
     return loads.take().flatMap(({ topicId, events, isDivisible }) => {
       const topic = model.catalog.byId(topicId);
       if (topic === undefined) return [];
-      return topicUnits(topic, {
+      return loadUnitsOfTopic(topic, {
         load: events / seconds,
         isDivisible: isDivisible && !this.#consolidated.has(topicId),
         mayMove: () => this.#whyStays(topicId) === undefined,

@@ -4,11 +4,11 @@
  * calls.
  */
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import type { TopicParts } from "./topic-parts.ts";
+import type { TopicRoutingDependencies } from "./topic-parts.ts";
 import { topicsByShard, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 
-export type HeldCalls = "publishes" | "all";
+export type PausedCallKind = "publishes" | "all";
 
 interface Hold {
   readonly topicId: number;
@@ -43,12 +43,12 @@ export class TopicRoutes {
   readonly creating = new Map<number, Promise<void>>();
   /** The number of open replays, by topic id. */
   readonly readers = new Map<number, number>();
-  readonly #parts: Pick<TopicParts, "links">;
+  readonly #parts: Pick<TopicRoutingDependencies, "links">;
   /** The running calls, each with its topic's id if it uses exactly one topic. */
   readonly #running = new Map<Promise<unknown>, number | undefined>();
   #hold: Hold | undefined;
 
-  constructor(parts: Pick<TopicParts, "links">) {
+  constructor(parts: Pick<TopicRoutingDependencies, "links">) {
     this.#parts = parts;
   }
 
@@ -91,7 +91,7 @@ export class TopicRoutes {
     return this.#wait(place, place.topics()) !== undefined;
   }
 
-  hold(topicId: number, what: HeldCalls): void {
+  hold(topicId: number, what: PausedCallKind): void {
     let end = (): void => {};
     const over = this.#hold?.over ?? new Promise<void>((resolve) => (end = resolve));
     this.#hold ??= { topicId, isForAll: false, over, end, first: [] };

@@ -14,7 +14,7 @@ export interface BusyTopic {
   readonly move: (to: number, partitions: readonly number[]) => Promise<void>;
 }
 
-export function topicUnits(
+export function loadUnitsOfTopic(
   topic: Topic,
   { load, isDivisible, mayMove, move }: BusyTopic,
 ): LoadUnit[] {

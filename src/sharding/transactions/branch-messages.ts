@@ -40,11 +40,11 @@ export interface CommitRequest {
   /** Whether the transaction is read-only and has a consistent snapshot of all shards. */
   readonly isAligned?: boolean;
   /** The commit stamp with the highest priority among the prepared shards. */
-  readonly stamp?: ClaimedStamp | undefined;
+  readonly stamp?: RankedCommitStamp | undefined;
 }
 
-/** A transaction's commit stamp on one shard, with its priority. See `stampClaims`. */
-export interface ClaimedStamp {
+/** A transaction's commit stamp on one shard, with its priority. See `commitStampPriorities`. */
+export interface RankedCommitStamp {
   readonly bytes: Uint8Array;
   readonly claim: number;
 }

@@ -18,15 +18,20 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { exclusiveFootprint, PRIORITIES_AWAITED_MAX } from "../../shard/retry-priorities.ts";
 import type { TransactionFootprint, StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import type { BeginRequest, ClaimedStamp, CommitRequest, CommitResult } from "./branch-messages.ts";
+import type {
+  BeginRequest,
+  RankedCommitStamp,
+  CommitRequest,
+  CommitResult,
+} from "./branch-messages.ts";
 import { CommandAdmission } from "./command-admission.ts";
 import type { AdmissionHost, AdmissionState } from "./command-admission.ts";
 import type { CommitDecisions } from "./decisions.ts";
 import { InDoubtReads } from "./in-doubt-reads.ts";
-import type { RowClaim } from "./held-rows.ts";
+import type { QueuedRowLock } from "./held-rows.ts";
 import { lockCovers } from "./key-locks.ts";
 import type { KeyLock, LockRequest } from "./key-locks.ts";
-import { lockFootprintOf, stampClaims } from "./lock-names.ts";
+import { lockFootprintOf, commitStampPriorities } from "./lock-names.ts";
 import { reasonEnded, abortedError, withoutQuotas } from "../links/local-shard.ts";
 import type { PreparedTransactions } from "./prepared.ts";
 import { allDocumentRows, RowFootprint } from "./row-footprint.ts";
@@ -39,7 +44,7 @@ export interface BranchHost extends AdmissionHost {
   readonly prepared: PreparedTransactions;
   readonly decisions: CommitDecisions;
   /** The branches that are open, by the ids of their transactions. */
-  readonly open: Map<string, Branch>;
+  readonly open: Map<string, TransactionBranch>;
 }
 
 interface OpenTransaction extends Omit<BeginRequest, "lock">, AdmissionState {
@@ -48,7 +53,7 @@ interface OpenTransaction extends Omit<BeginRequest, "lock">, AdmissionState {
    * commit. See held-rows.ts.
    */
   readonly rows: RowFootprint;
-  claim: RowClaim | undefined;
+  claim: QueuedRowLock | undefined;
   timer: Timer | undefined;
   inDoubtReads: InDoubtReads | undefined;
   /** The transaction's commit stamp, if it was requested before the commit. */
@@ -56,14 +61,14 @@ interface OpenTransaction extends Omit<BeginRequest, "lock">, AdmissionState {
   isEnding: boolean;
 }
 
-const bySession = new WeakMap<Session, Branch>();
+const bySession = new WeakMap<Session, TransactionBranch>();
 
 /** Returns the branch of a session whose command was routed to this shard. */
-export function branchOf(session: Session): Branch {
+export function branchOf(session: Session): TransactionBranch {
   return must(bySession.get(session));
 }
 
-export class Branch {
+export class TransactionBranch {
   readonly session: Session;
   readonly admission: CommandAdmission;
   /** The replies of the commands that run at commit, which commit() returns to the coordinator. */
@@ -246,7 +251,7 @@ export class Branch {
    * Rejects with CONFLICT if validation fails. It yields to retries with priority only if it
    * `holdsNothing` on any shard, because they may need its locks.
    */
-  prepare(decider: number, holdsNothing = false): Promise<ClaimedStamp | undefined> {
+  prepare(decider: number, holdsNothing = false): Promise<RankedCommitStamp | undefined> {
     let report!: (holdsLocks: boolean) => void;
     this.holdsLocks = new Promise((resolve) => (report = resolve));
     return this.#prepare(decider, holdsNothing, () => report(true)).finally(() => report(false));
@@ -270,7 +275,7 @@ export class Branch {
       onLocked();
       return durable;
     });
-    return place && claim > stampClaims.none ? { bytes: place.stamp, claim } : undefined;
+    return place && claim > commitStampPriorities.none ? { bytes: place.stamp, claim } : undefined;
   }
 
   async commit(request: CommitRequest): Promise<CommitResult> {

@@ -4,16 +4,21 @@
  */
 import type { LinkService } from "../../cluster/links.ts";
 import type { Key } from "../../base/key.ts";
-import { createPerShard } from "../../cluster/links.ts";
+import { createPerShardArray } from "../../cluster/links.ts";
 import { assumedNamespaceIn } from "../../engine/keys/assumed-namespace.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { Branch } from "./branch.ts";
+import { TransactionBranch } from "./branch.ts";
 import type { BranchHost } from "./branch.ts";
 import type { KeyAccess } from "./command-admission.ts";
-import type { BeginRequest, ClaimedStamp, CommitRequest, CommitResult } from "./branch-messages.ts";
+import type {
+  BeginRequest,
+  RankedCommitStamp,
+  CommitRequest,
+  CommitResult,
+} from "./branch-messages.ts";
 import { keyOperations } from "./key-operations.ts";
 import type { KeyOperation } from "./key-operations.ts";
 import {
@@ -55,8 +60,8 @@ export interface BranchCalls {
    * that were queued so far.
    */
   assume(client: number, namespaces: readonly AssumedNamespace[]): void;
-  prepare(client: number, decider: number, holdsNothing?: boolean): ClaimedStamp | undefined;
-  /** Waits until the preceding prepare() has its locks. See Branch.holdsLocks. */
+  prepare(client: number, decider: number, holdsNothing?: boolean): RankedCommitStamp | undefined;
+  /** Waits until the preceding prepare() has its locks. See TransactionBranch.holdsLocks. */
   holdsLocks(client: number): boolean;
   commit(client: number, request: CommitRequest): CommitResult;
   rollback(client: number): void;
@@ -80,11 +85,11 @@ export interface BranchCalls {
   stampOf(token: Key): Uint8Array | undefined;
 }
 
-export class Branches {
+export class TransactionBranches {
   readonly service: LinkService<BranchCalls>;
   readonly #host: BranchHost;
   /** The branches, by process and client. */
-  readonly #all: Map<number, Branch>[];
+  readonly #all: Map<number, TransactionBranch>[];
   /**
    * Maps a session's context objects to its process and client, to attribute operations. See
    * KeyChange.by.
@@ -94,7 +99,7 @@ export class Branches {
   constructor(host: BranchHost) {
     this.#host = host;
     const { links, prepared, routes } = host;
-    this.#all = createPerShard(() => new Map());
+    this.#all = createPerShardArray(() => new Map());
     this.service = links.offer<BranchCalls>("branch", {
       begin: (from, client, request) => this.of(from, client).begin(request),
       keepAlive: (from, client) => this.find(from, client)?.keepAlive(),
@@ -131,17 +136,17 @@ export class Branches {
     });
   }
 
-  find(process: number, client: number): Branch | undefined {
+  find(process: number, client: number): TransactionBranch | undefined {
     return this.#all[process]?.get(client);
   }
 
   /**
    * Returns a client's branch, and creates it on first use. Local clients pass their own session.
    */
-  of(process: number, client: number, session?: Session): Branch {
+  of(process: number, client: number, session?: Session): TransactionBranch {
     const known = this.find(process, client);
     if (known !== undefined) return known;
-    const branch = new Branch(this.#host, session ?? this.#host.openSession(), process);
+    const branch = new TransactionBranch(this.#host, session ?? this.#host.openSession(), process);
     if (session === undefined) branch.session.owner = `a client of shard ${process}`;
     branch.admission.onMoved = (id) => this.service.notify(process, "moved", id);
     this.#all[process]?.set(client, branch);
@@ -186,7 +191,7 @@ export class Branches {
 
 async function operate(
   { routes }: BranchHost,
-  branch: Branch,
+  branch: TransactionBranch,
   request: OperationRequest,
 ): Promise<unknown> {
   const { session } = branch;
@@ -204,7 +209,7 @@ async function operate(
   return result;
 }
 
-function assume({ session }: Branch, namespaces: readonly AssumedNamespace[]): void {
+function assume({ session }: TransactionBranch, namespaces: readonly AssumedNamespace[]): void {
   if (session.transaction === undefined) throw abortedError(reasonEnded);
   session.transaction.atCommit((tx) => {
     const isTrue = namespaces.every(({ name, id }) => assumedNamespaceIn(tx, name).id === id);
@@ -214,7 +219,7 @@ function assume({ session }: Branch, namespaces: readonly AssumedNamespace[]): v
 
 async function watch(
   { routes, shard }: BranchHost,
-  branch: Branch,
+  branch: TransactionBranch,
   { namespace, key, version }: WatchRequest,
 ): Promise<void> {
   const gone = new Promise<void>((resolve) => (branch.onClose = resolve));

@@ -14,7 +14,7 @@ import { lockStripesOf } from "./lock-names.ts";
 import type { MapEntryKeys } from "./lock-names.ts";
 import {
   reasonLocksNeeded,
-  abortToNotRun,
+  convertAbortToNotRunError,
   reasonSlotsMoved,
   abortedError,
 } from "../links/local-shard.ts";
@@ -149,7 +149,7 @@ export class CommandAdmission {
       return unfetched.some((each) => shard.tip.get(each.header(key)) === undefined);
     };
     if (map.isMoving && (keys?.some(mayBeRemote) ?? true))
-      throw abortToNotRun(abortedError(reasonLocksNeeded));
+      throw convertAbortToNotRunError(abortedError(reasonLocksNeeded));
     const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
     locks.require({ names: headers?.concat(lockStripesOf(space.namespaceId, entries)), isWrite });
   }
@@ -189,7 +189,7 @@ export class CommandAdmission {
     if (source !== undefined && open?.awaited.includes(source) === true) this.#abortForMove();
     const hasArrived = source === undefined || !maps.awaited.includes(source);
     if (hasArrived && placement.ownerOfMap(namespaceId) === links.own) return;
-    throw abortToNotRun(abortedError("its ordered map is on another shard now"));
+    throw convertAbortToNotRunError(abortedError("its ordered map is on another shard now"));
   }
 
   /**

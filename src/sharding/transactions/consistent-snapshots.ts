@@ -21,7 +21,7 @@ import { isInternalError } from "../../shard/operation.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
 import { reasonProcessDown, abortedError } from "../links/local-shard.ts";
 import type { BranchHost } from "./branch.ts";
-import { applyPrepared, TrialRunner } from "./prepared-writes.ts";
+import { applyPreparedWrites, TrialRunner } from "./prepared-writes.ts";
 
 /** How long a slow process can delay the writes of the others, in each try. */
 const DELAYS_MS = [100, 400, 1_600];
@@ -194,7 +194,8 @@ export class ConsistentSnapshots {
     const { state, members } = this.#partOf(round);
     const writes = new WriteOverlay();
     const { operation } = this.#trials.run(state.now, state, (tx) => {
-      for (const id of ids) applyPrepared(tx, must(state.get(preparedKind + id)), this.#host.keys);
+      for (const id of ids)
+        applyPreparedWrites(tx, must(state.get(preparedKind + id)), this.#host.keys);
     });
     operation.peek(writes);
     for (const member of members) member.snapshot.extend(writes);

@@ -19,9 +19,9 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
-import type { Branch } from "./branch.ts";
+import type { TransactionBranch } from "./branch.ts";
 import type { BeginRequest, CommitResult } from "./branch-messages.ts";
-import type { BranchCalls, Branches } from "./branches.ts";
+import type { BranchCalls, TransactionBranches } from "./branches.ts";
 import type { ConsistentSnapshots } from "./consistent-snapshots.ts";
 import { CrossShardTransaction } from "./cross-shard-transaction.ts";
 import type { BeginOptions, DeferredChanges } from "./cross-shard-transaction.ts";
@@ -30,8 +30,8 @@ import type { KeyOperationArguments, KeyOperation, KeyOperationResult } from "./
 import type { MapEntryKeys } from "./lock-names.ts";
 import {
   reasonLocksNeeded,
-  unknownToAborted,
-  abortToNotRun,
+  convertUnknownOutcomeToAbort,
+  convertAbortToNotRunError,
   reasonSlotsMoved,
   abortedError,
   reasonEnded,
@@ -43,7 +43,7 @@ import { TrialRunner } from "./prepared-writes.ts";
 const trials = new TrialRunner();
 
 export interface CoordinatorHost extends LocalShard {
-  readonly branches: Branches;
+  readonly branches: TransactionBranches;
   readonly snapshots: ConsistentSnapshots;
   /** Whether any documents are outside of the meta shard. */
   hasRemoteBuckets(): boolean;
@@ -83,7 +83,7 @@ export class Coordinator implements TransactionControl {
   /** The coordinator's id within this process. */
   readonly client: number;
   /** The client's branch on the local shard. */
-  readonly branch: Branch;
+  readonly branch: TransactionBranch;
   readonly #host: CoordinatorHost;
   readonly #service: LinkService<BranchCalls>;
   /** The shards on which the client may have a branch. */
@@ -369,7 +369,7 @@ export class Coordinator implements TransactionControl {
       if (open.hasWrites) await this.branch.session.settled()?.catch(() => {});
       return committed;
     } catch (error) {
-      throw open.isLocked ? abortToNotRun(error) : error;
+      throw open.isLocked ? convertAbortToNotRunError(error) : error;
     } finally {
       if (this.#open === open) this.rollback();
     }
@@ -417,7 +417,7 @@ export class Coordinator implements TransactionControl {
       await begin();
     } catch (error) {
       if (this.#open === open) this.rollback();
-      throw unknownToAborted(error);
+      throw convertUnknownOutcomeToAbort(error);
     }
   }
 }

@@ -22,9 +22,9 @@ import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import type { BeginRequest, ClaimedStamp, CommitResult } from "./branch-messages.ts";
-import type { BranchCalls, Branches } from "./branches.ts";
-import { unknownToAborted, abortedError, reasonEnded } from "../links/local-shard.ts";
+import type { BeginRequest, RankedCommitStamp, CommitResult } from "./branch-messages.ts";
+import type { BranchCalls, TransactionBranches } from "./branches.ts";
+import { convertUnknownOutcomeToAbort, abortedError, reasonEnded } from "../links/local-shard.ts";
 import type { LocalShard } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
@@ -38,7 +38,7 @@ export interface DeferredChanges {
   committing(commit: () => Promise<CommitResult>): Promise<CommitResult>;
 }
 
-type Host = Pick<LocalShard, "links" | "clock"> & { readonly branches: Branches };
+type Host = Pick<LocalShard, "links" | "clock"> & { readonly branches: TransactionBranches };
 
 interface TransactionOptions extends Pick<CrossShardTransaction, "id" | "map" | "isLocked"> {
   /** The coordinator's id within this process. */
@@ -138,7 +138,7 @@ export class CrossShardTransaction {
 
   /** `shards` must be in descending order. */
   async #commitOn(shards: number[], token: Key | undefined): Promise<CommitResult> {
-    const commit = (shard: number, among?: "writers" | "readers", stamp?: ClaimedStamp) => {
+    const commit = (shard: number, among?: "writers" | "readers", stamp?: RankedCommitStamp) => {
       const request = { token: shard === META_SHARD ? token : undefined, among, stamp };
       return this.#endBranch(shard, this.#service.call(shard, "commit", this.#client, request));
     };
@@ -148,7 +148,9 @@ export class CrossShardTransaction {
     if (shards.length === 0) return commit(decider);
     if (!this.hasWrites) {
       const checks = [...shards, decider].map((shard) => commit(shard, "readers"));
-      await Promise.all(checks).catch((error: unknown) => Promise.reject(unknownToAborted(error)));
+      await Promise.all(checks).catch((error: unknown) =>
+        Promise.reject(convertUnknownOutcomeToAbort(error)),
+      );
       return { place: undefined, results: [] };
     }
     assert(
@@ -158,7 +160,7 @@ export class CrossShardTransaction {
     const finish = (isCommitted: boolean | undefined) => this.#finish(shards, isCommitted);
     const stamp = await this.#prepare(shards, decider).catch(async (error: unknown) => {
       await finish(false);
-      throw unknownToAborted(error);
+      throw convertUnknownOutcomeToAbort(error);
     });
     const committed = await commit(decider, "writers", stamp).catch(async (error: unknown) => {
       await finish(undefined);
@@ -177,7 +179,9 @@ export class CrossShardTransaction {
       const call = this.#service.call(shard, "commit", this.#client, { isAligned: true });
       return this.#endBranch(shard, call);
     });
-    await Promise.all(ends).catch((error: unknown) => Promise.reject(unknownToAborted(error)));
+    await Promise.all(ends).catch((error: unknown) =>
+      Promise.reject(convertUnknownOutcomeToAbort(error)),
+    );
     return { place: undefined, results: [] };
   }
 
@@ -197,7 +201,7 @@ export class CrossShardTransaction {
    * with the highest priority.
    */
   async #prepare(shards: readonly number[], decider: number) {
-    const stamps: (ClaimedStamp | undefined)[] = [];
+    const stamps: (RankedCommitStamp | undefined)[] = [];
     let preparedCount = 0;
     const prepare = async (shard: number): Promise<void> => {
       // The commit-point shard locks last. Locks must be taken from the highest shard down to avoid

@@ -21,13 +21,13 @@ import { RowFootprint } from "./row-footprint.ts";
  */
 const WAIT_MS_MAX = 10_000;
 
-export interface RowHold {
+export interface RowLock {
   readonly footprint: TransactionFootprint;
   /** Releases the rows. Calling it again has no effect. */
   readonly release: () => void;
 }
 
-export interface RowClaim extends RowHold {
+export interface QueuedRowLock extends RowLock {
   /**
    * Resolves when the claim is granted, and is undefined if that was immediate. On timeout the
    * claim is released, and this rejects with UNAVAILABLE.
@@ -41,9 +41,9 @@ interface Waiter {
   end: ((error?: CronosError) => void) | undefined;
 }
 
-export class HeldRows {
+export class RowLocks {
   readonly #clock: Clock;
-  readonly #holds = new Set<RowHold>();
+  readonly #holds = new Set<RowLock>();
   /** The waiting and granted claims, oldest first. */
   readonly #claims = new Set<Waiter>();
   #isUnchecked = false;
@@ -76,7 +76,7 @@ export class HeldRows {
   }
 
   /** Locks the rows of a transaction that has just been prepared. */
-  hold(footprint: TransactionFootprint): RowHold {
+  hold(footprint: TransactionFootprint): RowLock {
     const hold = { footprint, release: () => void (this.#holds.delete(hold) && this.#grant()) };
     this.#holds.add(hold);
     return hold;
@@ -104,7 +104,7 @@ export class HeldRows {
   /**
    * Queues a request to use the rows. While it is granted, no conflicting transaction can prepare.
    */
-  claim(footprint: TransactionFootprint): RowClaim {
+  claim(footprint: TransactionFootprint): QueuedRowLock {
     const waiter: Waiter = { footprint, end: undefined };
     const release = (): void => {
       waiter.end?.(undecided());

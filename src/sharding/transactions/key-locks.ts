@@ -12,7 +12,7 @@ import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import type { Operation } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
-import { LockNames } from "./lock-names.ts";
+import { LockNameCollector } from "./lock-names.ts";
 
 export interface LockRequest {
   /** The names to lock (see lock-names.ts), or undefined for all keys and ordered maps. */
@@ -149,7 +149,7 @@ export class KeyLocks {
   /** Throws RowsLockedError if the operation writes keys that another transaction has locked. */
   check(operation: Operation): void {
     if (this.isEmpty) return;
-    const written = new LockNames();
+    const written = new LockNameCollector();
     operation.peek(written);
     this.require({ names: written.names && [...written.names], isWrite: true });
   }

@@ -19,7 +19,7 @@ export const READ_AHEAD_BYTES = 1024;
 /** The size limit of a reply. The caller repeats the requests that did not fit. */
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 
-export interface SpanRequest {
+export interface RowRangeRequest {
   readonly start: Key;
   readonly end: Key;
   readonly reverse: boolean;
@@ -29,15 +29,15 @@ export interface SpanRequest {
 }
 
 /** All rows of a range, in ascending order. */
-export interface RowSpan {
+export interface FetchedRowRange {
   readonly start: Key;
   readonly end: Key;
   readonly rows: readonly Row[];
 }
 
 /** One row, or a range. */
-export type RowRequest = Key | SpanRequest;
-export type RowReply = readonly [value: Uint8Array | undefined, span?: RowSpan];
+export type RowRequest = Key | RowRangeRequest;
+export type RowReply = readonly [value: Uint8Array | undefined, span?: FetchedRowRange];
 
 /** A put if it has a value, a range deletion if it has an end key, and otherwise a delete. */
 export type RowWrite = readonly [row: Key, valueOrEnd?: Uint8Array | Key];
@@ -86,7 +86,7 @@ function readRow(view: ReadView, row: Key): RowReply {
   return [value, readSpan(view, { ...range, bytes: READ_AHEAD_BYTES, isOptional: true })];
 }
 
-function readSpan(view: ReadView, request: SpanRequest): RowSpan {
+function readSpan(view: ReadView, request: RowRangeRequest): FetchedRowRange {
   const { reverse, isOptional = false } = request;
   const span = { start: request.start, end: request.end, rows: [] as Row[] };
   let left = Math.min(request.bytes, REPLY_BYTES_MAX);

@@ -42,7 +42,7 @@ function stripeOf(key: Key): number {
   return Math.imul(hash, 0x9e3779b1) >>> (32 - STRIPE_BITS);
 }
 
-export class LockNames extends AffectedKeyCollector {
+export class LockNameCollector extends AffectedKeyCollector {
   hasEntries = false;
 
   override put(row: Key): void {
@@ -68,7 +68,7 @@ export class LockNames extends AffectedKeyCollector {
  * The priorities of a transaction's commit stamps on different shards. The client gets the stamp
  * with the highest priority.
  */
-export const stampClaims = { none: 0, writesMap: 1, stampsMap: 2 } as const;
+export const commitStampPriorities = { none: 0, writesMap: 1, stampsMap: 2 } as const;
 
 export interface LockFootprint {
   readonly names: readonly Key[] | undefined;
@@ -77,8 +77,8 @@ export interface LockFootprint {
 }
 
 export function lockFootprintOf(transaction: InteractiveTransaction): LockFootprint {
-  const read = new LockNames();
-  const written = new LockNames();
+  const read = new LockNameCollector();
+  const written = new LockNameCollector();
   transaction.reportRows(read.reads, written);
   const { stampedRows } = transaction;
   // Lock the whole ordered map if a commit stamp is written to it, so that a greater stamp cannot
@@ -89,7 +89,8 @@ export function lockFootprintOf(transaction: InteractiveTransaction): LockFootpr
     read.addEntries(id, "all");
   }
   const names = read.names && written.names && [...read.names, ...written.names];
-  const ofMap = stampedRows === undefined ? stampClaims.writesMap : stampClaims.stampsMap;
-  const stampClaim = written.hasEntries ? ofMap : stampClaims.none;
+  const ofMap =
+    stampedRows === undefined ? commitStampPriorities.writesMap : commitStampPriorities.stampsMap;
+  const stampClaim = written.hasEntries ? ofMap : commitStampPriorities.none;
   return { names, isWrite: written.names?.size !== 0, stampClaim };
 }

@@ -4,13 +4,13 @@ import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import { setString } from "../../models/keys/strings.ts";
 import {
-  applyPrepared,
-  encodePrepared,
+  applyPreparedWrites,
+  encodePreparedWrites,
   readPreparedHeader,
   TrialRunner,
 } from "./prepared-writes.ts";
 
-test("applyPrepared() adds its differences to the current counts", async (t) => {
+test("applyPreparedWrites() adds its differences to the current counts", async (t) => {
   const { engine } = await memoryEngine();
   t.after(() => engine.close());
   const { shard, keys: watcher } = engine.shardParts;
@@ -19,10 +19,10 @@ test("applyPrepared() adds its differences to the current counts", async (t) => 
     setString(tx, keys, { key: "late", value: Buffer.from("1") });
   });
   const lock = { names: [keys.space.header("late\xff")], isWrite: true };
-  const row = encodePrepared({ decider: 3, lock }, trial, shard.tip);
+  const row = encodePreparedWrites({ decider: 3, lock }, trial, shard.tip);
   assert.deepEqual(readPreparedHeader(row), { decider: 3, lock, counts: [[0, 1, 0]] });
   await engine.keys.set("early", "1");
   assert.equal(await engine.keys.exists("late"), 0);
-  await shard.execute((tx) => applyPrepared(tx, row, watcher));
+  await shard.execute((tx) => applyPreparedWrites(tx, row, watcher));
   assert.deepEqual([String(await engine.keys.get("late")), countAllKeys(shard.tip)], ["1", 2]);
 });

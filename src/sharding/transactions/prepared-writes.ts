@@ -14,7 +14,7 @@ import { MutationArena } from "../../log/mutation-arena.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
 import { addToBucketTotals, readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { bucketIdOfTotalsKey, bucketTotalsKey } from "../../models/documents/rows.ts";
-import { readJson } from "../../models/events/topics/rows.ts";
+import { decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { addToKeyCounts, decodeKeyCounts } from "../../models/keys/keys.ts";
 import type { KeyWatcher } from "../../models/keys/keys.ts";
 import { countPrefix, expiryPrefix, Keyspace, readExpiryKey } from "../../models/keys/rows.ts";
@@ -97,7 +97,7 @@ function noStamp(): never {
 
 type About = Pick<PreparedHeader, "decider" | "lock"> & { readonly footprint?: RowFootprint };
 
-export function encodePrepared(about: About, trial: TrialRun, tip: ReadView): Buffer {
+export function encodePreparedWrites(about: About, trial: TrialRun, tip: ReadView): Buffer {
   const {
     decider,
     lock: { names, isWrite },
@@ -142,11 +142,11 @@ function countChanges(operation: Operation, tip: ReadView): CountChange[] {
 }
 
 export function readPreparedHeader(row: Uint8Array): PreparedHeader {
-  return readJson<PreparedHeader>(row.subarray(LENGTH_BYTES, headEnd(row)));
+  return decodeJsonRowValue<PreparedHeader>(row.subarray(LENGTH_BYTES, headEnd(row)));
 }
 
 /** Applies the mutations. Returns the calls of Transaction.atFinish(), in their order. */
-export function applyPrepared(
+export function applyPreparedWrites(
   tx: Transaction,
   row: Uint8Array,
   watcher: KeyWatcher,

@@ -11,16 +11,16 @@
 import { assert, must } from "../../base/assert.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
-import type { FinishHandlers } from "../../shard/cross-shard-hooks.ts";
+import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CommitDecisions } from "./decisions.ts";
-import type { RowHold } from "./held-rows.ts";
+import type { RowLock } from "./held-rows.ts";
 import type { KeyLock } from "./key-locks.ts";
 import { withoutQuotas } from "../links/local-shard.ts";
 import type { LocalShard } from "../links/local-shard.ts";
 import {
-  applyPrepared,
-  encodePrepared,
+  applyPreparedWrites,
+  encodePreparedWrites,
   readPreparedHeader,
   TrialRunner,
 } from "./prepared-writes.ts";
@@ -45,7 +45,7 @@ export interface PreparedTransaction {
  * mutations.
  */
 export interface PreparedCallbacks {
-  readonly finishers: FinishHandlers;
+  readonly finishers: PreparedCommitHandlers;
   /**
    * Called when a recovered transaction that held rows commits, in place of the hooks that were
    * lost in the restart.
@@ -56,7 +56,7 @@ export interface PreparedCallbacks {
 interface Entry extends PreparedTransaction {
   /** The notifications to send on commit. A restart loses them, as it does for any write. */
   readonly hooks: readonly (() => void)[];
-  readonly hold: RowHold | undefined;
+  readonly hold: RowLock | undefined;
   readonly timer: Timer;
   /** The version of the namespaces at the time the quotas counted the transaction. */
   readonly version: number;
@@ -69,7 +69,7 @@ interface Entry extends PreparedTransaction {
 export class PreparedTransactions {
   /** The number of transactions that this process has prepared or recovered. */
   count = 0;
-  readonly finishers: FinishHandlers;
+  readonly finishers: PreparedCommitHandlers;
   readonly #own: LocalShard;
   readonly #decisions: CommitDecisions;
   readonly #entries = new Map<string, Entry>();
@@ -120,7 +120,7 @@ export class PreparedTransactions {
     promised.footprint.reads.removeKeysOf(promised.footprint.writes);
     this.#own.held.require(promised.footprint);
     shard.guard?.(trial.operation);
-    const row = encodePrepared(promised, trial, shard.tip);
+    const row = encodePreparedWrites(promised, trial, shard.tip);
     shard.run((tx) => {
       if (shard.cause !== undefined && trial.operation.freesSpace) tx.useReserve();
       tx.put(preparedKind + promised.id, row);
@@ -192,7 +192,7 @@ export class PreparedTransactions {
       const row = isCommitted ? must(tx.get(key)) : undefined;
       tx.delete(key);
       if (row === undefined) return;
-      const calls = applyPrepared(tx, row, keys);
+      const calls = applyPreparedWrites(tx, row, keys);
       for (const [kind, argument] of calls) must(this.finishers[kind])(tx, argument);
       for (const hook of entry.hooks) tx.onDurable(hook);
     };

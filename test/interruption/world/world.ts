@@ -1,7 +1,7 @@
 /** A simulated server of one or more processes, which lives for one run of one request. */
 import { must } from "../../../src/base/assert.ts";
 import type { Database } from "../../../src/engine/library/database-api.ts";
-import { libraryDatabase } from "../../../src/jobs/with-jobs.ts";
+import { createLibraryDatabase } from "../../../src/jobs/with-jobs.ts";
 import type { LogAppend } from "../../../src/log/log.ts";
 import { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import type { Acceptor } from "../../../src/protocols/open-port.ts";
@@ -46,7 +46,7 @@ export class World implements Machine {
 
   /** The library in the process of shard 0. It reaches the data of all shards. */
   get db(): Database {
-    return libraryDatabase(this.meta.engine);
+    return createLibraryDatabase(this.meta.engine);
   }
 
   get image(): Image {

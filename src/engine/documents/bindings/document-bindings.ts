@@ -16,14 +16,18 @@ import {
 } from "../../../models/documents/bindings.ts";
 import type { Binding } from "../../../models/documents/bindings.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
-import { topicRefName, namespaceOf, topicRef } from "../../../models/events/messages/topic-ref.ts";
+import {
+  topicRefName,
+  topicRefNamespaceId,
+  topicRef,
+} from "../../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Users } from "../../auth/users.ts";
 import { fromBinaryString } from "../../auth/binary.ts";
 import { BindingRunner } from "../../events/binding-runner.ts";
-import { documentBindingGroup } from "../../events/bound-groups.ts";
+import { documentBindingGroupName } from "../../events/bound-groups.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents.ts";
@@ -205,7 +209,12 @@ export class DocumentBindings {
   #want(binding: Binding, wanted: Map<string, () => BoundTopic>): void {
     const text = encodeBinding(binding).toString("latin1");
     for (const topic of this.#topicsOf(binding)) {
-      const key = JSON.stringify([namespaceOf(topic), topicRefName(topic), binding.name, text]);
+      const key = JSON.stringify([
+        topicRefNamespaceId(topic),
+        topicRefName(topic),
+        binding.name,
+        text,
+      ]);
       wanted.set(key, () => this.#open(binding, topic, key));
     }
   }
@@ -221,7 +230,7 @@ export class DocumentBindings {
     return new BoundTopic({
       ...this.#parts,
       topic,
-      group: documentBindingGroup(binding.name),
+      group: documentBindingGroupName(binding.name),
       session: openSession(),
       write: eventWriter({ documents, namespaceName }, binding),
       warn: (message) => warn(`Binding "${binding.name}": ${message}`),

@@ -7,7 +7,7 @@
  *          has caught up with the pump, and joins it again
  *
  * A slow reader therefore costs no memory. It prevents trimming of the log from its position, up to
- * LOG_HELD_BYTES_MAX. If the log is trimmed anyway, the reader continues with the stored writes
+ * LOG_RETAINED_BYTES_MAX. If the log is trimmed anyway, the reader continues with the stored writes
  * that are not yet sealed (compacted into blocks), and receives a "gap" item in place of the sealed
  * ones.
  */

@@ -9,7 +9,7 @@ import type { NamedDefinition } from "../../../models/series/catalog/definitions
 import type { Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { BindingRunner, BindingMember } from "../../events/binding-runner.ts";
-import { bindingGroup } from "../../events/bound-groups.ts";
+import { seriesBindingGroupName } from "../../events/bound-groups.ts";
 import { bindingLine } from "./binding-point.ts";
 import type { BindingSpec } from "./binding-point.ts";
 import type { FeedTaskOptions } from "./feed-consumer.ts";
@@ -127,7 +127,7 @@ class BoundTopic {
   #join(): BindingMember {
     const { model } = this.#options;
     const { topic } = this.#plan;
-    const group = bindingGroup(this.binding.databaseId, this.binding.name);
+    const group = seriesBindingGroupName(this.binding.databaseId, this.binding.name);
     const warn = (message: string): void => this.#warn(message);
     // Allow as many handlers as delivered events, because each event is acknowledged or failed
     // immediately.

@@ -6,9 +6,9 @@
  *
  * The position, the last record that was sent, is saved in the subscription's row once a second,
  * and sending resumes there after a restart. The log is retained from the saved position, so each
- * point is sent at least once. If a destination stays unreachable for more than LOG_HELD_BYTES_MAX
- * of log, points are missed and a warning is logged. A destination that loops points back
- * (loop-probes.ts) counts as unreachable.
+ * point is sent at least once. If a destination stays unreachable for more than
+ * LOG_RETAINED_BYTES_MAX of log, points are missed and a warning is logged. A destination that
+ * loops points back (loop-probes.ts) counts as unreachable.
  */
 import { toCronosError } from "../../../base/errors.ts";
 import { maskedUrl } from "../../../base/masked-url.ts";

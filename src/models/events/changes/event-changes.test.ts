@@ -13,7 +13,7 @@ async function publish(db: EventsShard, prefix: string, count: number): Promise<
   );
 }
 
-test("EventChanges finds pending events whose first entries the dedup index dropped", async () => {
+test("EventChangeService finds pending events whose first entries the dedup index dropped", async () => {
   const db = await EventsShard.open({ dedupTtlMs: 1000 });
   const { changes, dedup, reads, retention } = db.model;
   await publish(db, "old", 20);
@@ -52,7 +52,7 @@ test("endOffsetBefore() returns the offset at which the blocks of a given time b
   await db.close();
 });
 
-test("EventChanges changes, in batches, the events that were pending when it was called", async () => {
+test("EventChangeService changes, in batches, the events that were pending when it was called", async () => {
   const db = await EventsShard.open({ partitions: 2 });
   for (let batch = 0; batch < 30; batch++) await publish(db, `${batch}/`, 200);
   const { changes } = db.model;

@@ -13,11 +13,11 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Block } from "../topics/block.ts";
-import type { Catalog } from "../topics/catalog.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
 import { REPLACED_ENTRIES_MAX } from "../dedup/dedup.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
-import { mixHash1, mixHash2 } from "../dedup/dedup-hash.ts";
-import { hashId1, hashId2 } from "../messages/event-list.ts";
+import { dedupHash1, dedupHash2 } from "../dedup/dedup-hash.ts";
+import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
 import { searchEvents, searchRepeatedIds } from "./event-search.ts";
 import type { EventSearch, EventSearchRequest } from "./event-search.ts";
 import { ChangeCounts, isUnfinished } from "./event-state.ts";
@@ -27,15 +27,15 @@ import { findEventsById, dedupHashesOf, newestEventOf } from "../dedup/find-even
 import { isOlderOrigin, isIdRemembered } from "../dedup/known-id.ts";
 import type { EventOrigin } from "../dedup/known-id.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import { FiredChanges } from "./fired-changes.ts";
-import type { FiredChangeHooks } from "./fired-changes.ts";
-import type { LongReads, Pause } from "../topics/long-reads.ts";
+import { FiredEventEditor } from "./fired-changes.ts";
+import type { FiredEventEditorHooks } from "./fired-changes.ts";
+import type { LongReadRunner, EventLoopYield } from "../topics/long-reads.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
-import { PendingChanges } from "./pending-changes.ts";
-import type { EventChange, PendingChangeHooks } from "./pending-changes.ts";
+import { PendingEventEditor } from "./pending-changes.ts";
+import type { EventChange, PendingEventEditorHooks } from "./pending-changes.ts";
 import type { MatchingOffsets } from "./pending-scan.ts";
 import { compileEventSelector } from "./select.ts";
-import type { Selector } from "./select.ts";
+import type { EventSelectorInput } from "./select.ts";
 import { findIdRange } from "../messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -49,7 +49,7 @@ const SLICE_EVENTS = 256;
 
 interface ChangeRun {
   readonly change: EventChange;
-  readonly pause: Pause;
+  readonly pause: EventLoopYield;
   /** The changes that are durable so far. */
   readonly counts: ChangeCounts;
 }
@@ -58,7 +58,7 @@ export interface ChangedEvent extends EventLocation {
   readonly hasFired: boolean;
 }
 
-interface StepHooks extends PendingChangeHooks, FiredChangeHooks {
+interface StepHooks extends PendingEventEditorHooks, FiredEventEditorHooks {
   /**
    * Called before events are cancelled or rescheduled, while they can still be read. The function
    * that it returns is called after the change, and may change other events.
@@ -73,21 +73,21 @@ interface ReplacedEvents {
   readonly places: readonly EventLocation[];
 }
 
-export interface EventChangesOptions extends Hooks {
+export interface EventChangeServiceOptions extends Hooks {
   readonly shard: Shard;
-  readonly reads: LongReads;
-  readonly catalog: Catalog;
+  readonly reads: LongReadRunner;
+  readonly catalog: TopicCatalog;
   readonly dedup: DedupIndex;
 }
 
-export class EventChanges {
+export class EventChangeService {
   readonly #shard: Shard;
-  readonly #reads: LongReads;
-  readonly #catalog: Catalog;
+  readonly #reads: LongReadRunner;
+  readonly #catalog: TopicCatalog;
   readonly #dedup: DedupIndex;
   readonly #hooks: StepHooks;
 
-  constructor(options: EventChangesOptions) {
+  constructor(options: EventChangeServiceOptions) {
     this.#shard = options.shard;
     this.#reads = options.reads;
     this.#catalog = options.catalog;
@@ -97,7 +97,11 @@ export class EventChanges {
   }
 
   /** Changes the selected events in the running operation. */
-  change(tx: Transaction, selector: WithTopicRef<Selector>, change: EventChange): ChangeCounts {
+  change(
+    tx: Transaction,
+    selector: WithTopicRef<EventSelectorInput>,
+    change: EventChange,
+  ): ChangeCounts {
     const wanted = this.#resolveSelector(selector);
     if (wanted instanceof ChangeCounts) return wanted;
     const step = new ChangeStep(tx, change, this.#hooks);
@@ -111,7 +115,10 @@ export class EventChanges {
   }
 
   /** Changes the selected events, using as many operations as necessary. */
-  async changeAll(selector: WithTopicRef<Selector>, change: EventChange): Promise<ChangeCounts> {
+  async changeAll(
+    selector: WithTopicRef<EventSelectorInput>,
+    change: EventChange,
+  ): Promise<ChangeCounts> {
     const wanted = this.#resolveSelector(selector);
     if (wanted instanceof ChangeCounts) return wanted;
     const counts = new ChangeCounts();
@@ -270,7 +277,7 @@ export class EventChanges {
    * Resolves a selector into a search request. Returns the final counts instead if the topic does
    * not exist, which is not an error because a topic is created by its first event.
    */
-  #resolveSelector(selector: WithTopicRef<Selector>): EventSearchRequest | ChangeCounts {
+  #resolveSelector(selector: WithTopicRef<EventSelectorInput>): EventSearchRequest | ChangeCounts {
     const selection = compileEventSelector(selector);
     const topic = this.#catalog.find(selector.topic);
     if (topic !== undefined) return { topic, selection, unknown: new Set() };
@@ -326,8 +333,8 @@ export class EventChanges {
   #forgetId({ partition, offset }: EventLocation, block: Block): void {
     const start = block.start(offset - block.firstOffset);
     const id = findIdRange(block.bytes, start, start + block.length(offset - block.firstOffset));
-    const hash1 = mixHash1(partition.topic.id, hashId1(block.bytes, id.start, id.end));
-    const hash2 = mixHash2(partition.topic.id, hashId2(block.bytes, id.start, id.end));
+    const hash1 = dedupHash1(partition.topic.id, primaryIdHash(block.bytes, id.start, id.end));
+    const hash2 = dedupHash2(partition.topic.id, secondaryIdHash(block.bytes, id.start, id.end));
     this.#dedup.remove(hash1, hash2, partition.number, offset);
   }
 }
@@ -341,8 +348,8 @@ function* inSlices({ partition, offsets }: MatchingOffsets): Generator<MatchingO
 
 /** Collects and stores the changes that one operation makes to pending and fired events. */
 class ChangeStep {
-  readonly #pending: PendingChanges;
-  readonly #fired: FiredChanges;
+  readonly #pending: PendingEventEditor;
+  readonly #fired: FiredEventEditor;
   readonly #change: EventChange;
   readonly #counts = new ChangeCounts();
   readonly #tx: Transaction;
@@ -353,8 +360,8 @@ class ChangeStep {
   constructor(tx: Transaction, change: EventChange, hooks: StepHooks) {
     this.#tx = tx;
     this.#hooks = hooks;
-    this.#pending = new PendingChanges(tx, change, hooks);
-    this.#fired = new FiredChanges(tx, hooks);
+    this.#pending = new PendingEventEditor(tx, change, hooks);
+    this.#fired = new FiredEventEditor(tx, hooks);
     this.#change = change;
   }
 

@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import { searchEvents } from "./event-search.ts";
-import type { Selector } from "./select.ts";
+import type { EventSelectorInput } from "./select.ts";
 import { compileEventSelector } from "./select.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 
@@ -29,7 +29,7 @@ async function opened(t: TestContext) {
   }
   await model.consumers.leave(member, { kind: "closed" });
   await db.publish([...events.slice(2), { topic, id: "later", at: at + 5000, payload: "x" }]);
-  const find = (selector: Omit<Selector, "topic">) => {
+  const find = (selector: Omit<EventSelectorInput, "topic">) => {
     const unknown = new Set<string>();
     const wanted = {
       topic: model.catalog.get(topic),

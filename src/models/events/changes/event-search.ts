@@ -12,7 +12,7 @@ import { findEventsById } from "../dedup/find-event.ts";
 import { firstFiredSequence, readFiredLog } from "../topics/fired.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
-import { matchBlocks, scanPending } from "./pending-scan.ts";
+import { matchEventsAtOffsets, scanPending } from "./pending-scan.ts";
 import type { MatchingOffsets } from "./pending-scan.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
 import { idMatcher } from "./select.ts";
@@ -116,7 +116,7 @@ function* scanFired(view: ReadView, partition: Partition, matches: EventMatcher)
       from = last === undefined ? to : last.sequence + last.count;
       yield undefined;
     }
-    yield* matchBlocks(view, partition, { offsets, matches });
+    yield* matchEventsAtOffsets(view, partition, { offsets, matches });
   }
 }
 

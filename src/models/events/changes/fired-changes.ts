@@ -15,18 +15,18 @@ import { replaceBlock } from "../topics/edited-block.ts";
 import type { EventState } from "./event-state.ts";
 import { isUnfinished } from "./event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import { FiredStates } from "./fired-states.ts";
+import { FiredEventStateReader } from "./fired-states.ts";
 import type { FiredEvent } from "./fired-states.ts";
 import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { GroupPartitionState } from "../topics/group-partition-state.ts";
 import type { Partition } from "../topics/partition.ts";
-import { scheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
+import { readScheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
 import type { HistoryRecorder } from "../topics/note.ts";
-import { changeNote } from "../topics/note.ts";
+import { createChangeNote } from "../topics/note.ts";
 
-export interface FiredChangeHooks {
+export interface FiredEventEditorHooks {
   /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
   /** Revokes a delivery whose event was cancelled. */
@@ -45,19 +45,19 @@ interface Move {
   readonly doneIn: readonly GroupPartitionState[];
 }
 
-export class FiredChanges {
+export class FiredEventEditor {
   readonly #tx: Transaction;
-  readonly #hooks: FiredChangeHooks;
-  readonly #states: FiredStates;
+  readonly #hooks: FiredEventEditorHooks;
+  readonly #states: FiredEventStateReader;
   /** The events to change, keyed by partition and then by offset. */
   readonly #changes = new Map<Partition, Map<number, FiredEvent>>();
   #bytes = 0;
   #lastBlock: number | undefined;
 
-  constructor(tx: Transaction, hooks: FiredChangeHooks) {
+  constructor(tx: Transaction, hooks: FiredEventEditorHooks) {
     this.#tx = tx;
     this.#hooks = hooks;
-    this.#states = new FiredStates(tx, hooks.open);
+    this.#states = new FiredEventStateReader(tx, hooks.open);
   }
 
   /** The approximate size of the blocks that will be rewritten. */
@@ -123,7 +123,7 @@ export class FiredChanges {
   #note(change: FiredEvent, at: number | undefined): void {
     const event = this.#eventOf(change);
     if (event === undefined) return;
-    const note = changeNote(scheduleTime(event, 0, event.length), at);
+    const note = createChangeNote(readScheduleTime(event, 0, event.length), at);
     this.#hooks.history.note(this.#tx, { topic: change.partition.topic, event, note });
   }
 

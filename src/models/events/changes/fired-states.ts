@@ -26,7 +26,7 @@ export function eventStateAt(
   // Check this first, because searching the fired log is slow for an overdue event that has not
   // fired yet.
   if (isPending(view, place)) return "pending";
-  const states = new FiredStates(view, open);
+  const states = new FiredEventStateReader(view, open);
   return states.combinedState(states.find(place));
 }
 
@@ -39,7 +39,7 @@ export function isPending(view: ReadView, { partition, offset }: EventLocation):
  * Looks up the states of fired events and caches what it reads. An instance is valid for one tick
  * of the event loop, and find() must not be called after a block was written.
  */
-export class FiredStates {
+export class FiredEventStateReader {
   readonly #view: ReadView;
   readonly #open: Iterable<Delivery>;
   /** The open delivery of each event, by group and offset. It is built on the second lookup. */

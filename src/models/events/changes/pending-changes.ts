@@ -21,14 +21,14 @@ import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import type { HistoryRecorder } from "../topics/note.ts";
-import { changeNote } from "../topics/note.ts";
+import { createChangeNote } from "../topics/note.ts";
 
 export type EventChange =
   | { readonly kind: "cancel" }
   | { readonly kind: "reschedule"; readonly at: number };
 
-/** The callbacks that connect `PendingChanges` to the rest of the events model. */
-export interface PendingChangeHooks {
+/** The callbacks that connect `PendingEventEditor` to the rest of the events model. */
+export interface PendingEventEditorHooks {
   /** Returns the wall-clock time in Unix milliseconds. */
   wallNow(): number;
   /** Called after events with the due time `due` were added to the due index. */
@@ -64,16 +64,16 @@ class PartitionEdits {
   }
 }
 
-export class PendingChanges {
+export class PendingEventEditor {
   readonly #tx: Transaction;
   readonly #change: EventChange;
-  readonly #hooks: PendingChangeHooks;
+  readonly #hooks: PendingEventEditorHooks;
   readonly #partitions = new Map<Partition, PartitionEdits>();
   /** Whether the events are rescheduled to a time that has already come. */
   readonly #isDue: boolean;
   #bytes = 0;
 
-  constructor(tx: Transaction, change: EventChange, hooks: PendingChangeHooks) {
+  constructor(tx: Transaction, change: EventChange, hooks: PendingEventEditorHooks) {
     this.#tx = tx;
     this.#change = change;
     this.#hooks = hooks;
@@ -190,7 +190,10 @@ export class PendingChanges {
   #note({ partition: { topic }, blocks }: PartitionEdits, change: BlockChange): void {
     for (const { block, isChanged } of blocks.values()) {
       for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
-        const note = changeNote(block.due(k), change.kind === "cancel" ? undefined : change.at);
+        const note = createChangeNote(
+          block.due(k),
+          change.kind === "cancel" ? undefined : change.at,
+        );
         this.#hooks.history.note(this.#tx, { topic, event: block.event(k), note });
       }
     }

@@ -3,10 +3,10 @@
  * in slices, one per tick of the event loop, so that a long page does not block other requests.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { LongReads } from "../topics/long-reads.ts";
+import type { LongReadRunner } from "../topics/long-reads.ts";
 import { findBlock } from "../topics/lookup.ts";
-import { mergePending } from "./pending-merge.ts";
-import type { TimePosition } from "./pending-merge.ts";
+import { mergeDueIndexes } from "./pending-merge.ts";
+import type { DueOrderPosition } from "./pending-merge.ts";
 import { PageByteBudget, eventResponseBytes } from "../topics/page-size.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DecodedEvent } from "../messages/stored-event.ts";
@@ -20,11 +20,11 @@ const SLICE_EVENTS = 512;
 export interface PendingPage {
   readonly items: readonly DecodedEvent[];
   /** The position of the last item, or undefined if this is the last page. */
-  readonly next: TimePosition | undefined;
+  readonly next: DueOrderPosition | undefined;
 }
 
 export interface PendingRange {
-  readonly after: TimePosition;
+  readonly after: DueOrderPosition;
   /** The exclusive upper bound of the due times. */
   readonly to: number;
   readonly limit: number;
@@ -32,7 +32,7 @@ export interface PendingRange {
 
 /** Returns a page of the topic's durable pending events that follow `range.after`. */
 export async function listPending(
-  reads: LongReads,
+  reads: LongReadRunner,
   topic: Topic,
   range: PendingRange,
 ): Promise<PendingPage> {
@@ -50,7 +50,7 @@ class PageReader {
   readonly #topic: Topic;
   readonly #range: PendingRange;
   readonly #items: DecodedEvent[] = [];
-  #position: TimePosition;
+  #position: DueOrderPosition;
   readonly #budget = new PageByteBudget();
   #isFull = false;
   #isAtEnd = false;
@@ -72,7 +72,7 @@ class PageReader {
   readSlice(view: ReadView): void {
     const end = this.#items.length + SLICE_EVENTS;
     let block: Block | undefined;
-    for (const span of mergePending(view, this.#topic.partitions, this.#position)) {
+    for (const span of mergeDueIndexes(view, this.#topic.partitions, this.#position)) {
       if (span.due >= this.#range.to) break;
       const { partition, due } = span;
       for (let offset = span.offset; offset < span.offset + span.count; offset++) {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
-import { mergePending, positionBefore } from "./pending-merge.ts";
+import { mergeDueIndexes, positionBefore } from "./pending-merge.ts";
 
 const topic = "t";
 
-test("mergePending() resumes in order after any event of the topic", async () => {
+test("mergeDueIndexes() resumes in order after any event of the topic", async () => {
   const db = await EventsShard.open({ partitions: 3 });
   const now = db.clock.now();
   for (let batch = 0; batch < 5; batch++) {
@@ -15,9 +15,9 @@ test("mergePending() resumes in order after any event of the topic", async () =>
     await db.publish(events);
   }
   const { partitions } = db.model.catalog.get(topic);
-  const rest = (after: Parameters<typeof mergePending>[2]): readonly (readonly number[])[] => {
+  const rest = (after: Parameters<typeof mergeDueIndexes>[2]): readonly (readonly number[])[] => {
     const places: (readonly number[])[] = [];
-    for (const span of mergePending(db.shard.durable, partitions, after)) {
+    for (const span of mergeDueIndexes(db.shard.durable, partitions, after)) {
       assert.ok(span.count > 0);
       for (let k = 0; k < span.count; k++) {
         places.push([span.due, span.partition.number, span.offset + k]);

@@ -6,12 +6,12 @@
 import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { dueSpanKey, dueSpanOf, findDueSpan } from "../topics/due-index.ts";
+import { dueSpanKey, decodeDueSpan, findDueSpan } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan } from "../topics/due-span.ts";
 
 /** The position of an event in due-time order. In a replay, `due` holds the schedule time. */
-export interface TimePosition {
+export interface DueOrderPosition {
   readonly due: number;
   readonly partition: number;
   readonly offset: number;
@@ -35,12 +35,12 @@ function isEarlier(a: PartitionSpan, b: PartitionSpan): boolean {
 }
 
 /** Returns a position that precedes every event due at `from` or later. */
-export function positionBefore(from: number): TimePosition {
+export function positionBefore(from: number): DueOrderPosition {
   return { due: from, partition: -1, offset: -1 };
 }
 
 /** Returns the part of the span that follows the position. */
-function cutAfter(span: PartitionSpan, after: TimePosition): PartitionSpan {
+function cutAfter(span: PartitionSpan, after: DueOrderPosition): PartitionSpan {
   if (span.due !== after.due || span.partition.number !== after.partition) return span;
   const skipped = Math.max(0, after.offset + 1 - span.offset);
   return { ...span, offset: span.offset + skipped, count: span.count - skipped };
@@ -50,10 +50,10 @@ function cutAfter(span: PartitionSpan, after: TimePosition): PartitionSpan {
  * Yields the spans that follow the position `after`, trimming the first span if necessary. The
  * generator must be consumed within one tick of the event loop.
  */
-export function* mergePending(
+export function* mergeDueIndexes(
   view: ReadView,
   partitions: readonly Partition[],
-  after: TimePosition,
+  after: DueOrderPosition,
 ): Generator<PartitionSpan, void> {
   const cursors = new Heap<Cursor>((a, b) => isEarlier(a.span, b.span));
   const opened: Cursor[] = [];
@@ -69,7 +69,7 @@ export function* mergePending(
       const row = first.rows.next();
       if (row.done === true) cursors.pop();
       else {
-        first.span = { partition: first.span.partition, ...dueSpanOf(row.value) };
+        first.span = { partition: first.span.partition, ...decodeDueSpan(row.value) };
         cursors.replace(first);
       }
     }
@@ -78,15 +78,19 @@ export function* mergePending(
   }
 }
 
-function openCursor(view: ReadView, partition: Partition, after: TimePosition): Cursor | undefined {
+function openCursor(
+  view: ReadView,
+  partition: Partition,
+  after: DueOrderPosition,
+): Cursor | undefined {
   const rows = view.range(startKey(view, partition, after), partition.duesEnd)[Symbol.iterator]();
   const row = rows.next();
   if (row.done === true) return undefined;
-  return { rows, span: cutAfter({ partition, ...dueSpanOf(row.value) }, after) };
+  return { rows, span: cutAfter({ partition, ...decodeDueSpan(row.value) }, after) };
 }
 
 /** Returns the key at which to start reading the partition's spans that follow the position. */
-function startKey(view: ReadView, partition: Partition, after: TimePosition): Key {
+function startKey(view: ReadView, partition: Partition, after: DueOrderPosition): Key {
   const { due } = after;
   if (partition.number > after.partition) return dueSpanKey(partition, due, 0);
   if (partition.number < after.partition) return dueSpanKey(partition, due + 1, 0);

@@ -8,7 +8,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { dueSpanOf } from "../topics/due-index.ts";
+import { decodeDueSpan } from "../topics/due-index.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -40,7 +40,7 @@ export function* scanPending(
   while (start !== undefined) {
     const offsets = new OffsetSet();
     start = yield* collect(view, partition, { start, offsets });
-    yield* matchBlocks(view, partition, { offsets, matches });
+    yield* matchEventsAtOffsets(view, partition, { offsets, matches });
   }
 }
 
@@ -58,7 +58,7 @@ function* collect(
     let rows = 0;
     let last: Key | undefined;
     for (const row of view.range(start, partition.duesEnd, { limit: ROWS_PER_STEP })) {
-      const { offset, count } = dueSpanOf(row);
+      const { offset, count } = decodeDueSpan(row);
       offsets.add(offset, count);
       rows++;
       last = row[0];
@@ -71,7 +71,7 @@ function* collect(
 }
 
 /** Reads the events at the given offsets and yields the matches, block by block. */
-export function* matchBlocks(
+export function* matchEventsAtOffsets(
   view: ReadView,
   partition: Partition,
   wanted: { readonly offsets: OffsetSet; readonly matches: EventMatcher },

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
 import { idMatcher, compileEventSelector } from "./select.ts";
-import type { EventMatcher, Selector } from "./select.ts";
+import type { EventMatcher, EventSelectorInput } from "./select.ts";
 
 const topic = "t";
 
@@ -10,7 +10,7 @@ function tag(key: string, value: string): Buffer {
   return encodeBytesField(5, Buffer.concat([encodeBytesField(1, key), encodeBytesField(2, value)]));
 }
 
-function matcherOf(selector: Omit<Selector, "topic">): EventMatcher {
+function matcherOf(selector: Omit<EventSelectorInput, "topic">): EventMatcher {
   const selection = compileEventSelector({ topic, ...selector });
   assert.ok(selection.kind === "matching");
   return selection.matches;
@@ -77,7 +77,7 @@ test("selectionOf() removes repeated ids; idMatcher() compares whole ids", () =>
 
 test("selectionOf() reports what is wrong with a selector", () => {
   const many = Array.from({ length: 100_001 }, (_, k) => `${k}`);
-  const wrong: readonly (readonly [Omit<Selector, "topic">, RegExp])[] = [
+  const wrong: readonly (readonly [Omit<EventSelectorInput, "topic">, RegExp])[] = [
     [{}, /exactly one of ids, prefix and meta: it has 0/],
     [{ ids: [], meta: {} }, /it has 2/],
     [{ ids: many }, /at most 100000 ids: it has 100001/],

@@ -10,7 +10,7 @@ import { findIdRange } from "../messages/stored-event.ts";
 export const SELECTED_IDS_MAX = 100_000;
 
 /** Selects events by ids, id prefix or tags. See EventSelector in engine/events/events-api.ts. */
-export interface Selector {
+export interface EventSelectorInput {
   readonly topic: string;
   readonly ids?: readonly string[];
   readonly prefix?: string;
@@ -29,7 +29,7 @@ const reader = new FieldReader();
 const entryReader = new FieldReader();
 
 /** Compiles a selector. Throws INVALID_ARGUMENT if the selector is invalid. */
-export function compileEventSelector(selector: WithTopicRef<Selector>): EventSelection {
+export function compileEventSelector(selector: WithTopicRef<EventSelectorInput>): EventSelection {
   const { ids, prefix, meta } = selector;
   const given = [ids, prefix, meta].filter((part) => part !== undefined).length;
   if (given !== 1) {
@@ -70,7 +70,7 @@ export function prefixMatcher(prefix: string): EventMatcher {
   };
 }
 
-export function metaMatcher(meta: NonNullable<Selector["meta"]>): EventMatcher {
+export function metaMatcher(meta: NonNullable<EventSelectorInput["meta"]>): EventMatcher {
   const tags = Object.entries(meta).map(([key, given]) => {
     const value = stringifyIfNumber(given);
     if (typeof value !== "string") refuse(`meta value must be a string: ${key} is ${typeof value}`);

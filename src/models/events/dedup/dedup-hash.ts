@@ -3,7 +3,7 @@
  * with a hash of the id's bytes, so that every input bit affects every output bit. The index uses
  * the top bits of the first hash to choose a table slot, a page or a filter block.
  *
- * For a given topic, each function is one-to-one (except for the value 0, see mixHash1()), so
+ * For a given topic, each function is one-to-one (except for the value 0, see dedupHash1()), so
  * mixing adds no collisions.
  */
 
@@ -15,7 +15,7 @@ function spread(hash: number): number {
 }
 
 /** Returns the first hash, in 1 … 2^32-1. It is never 0, which marks an empty table slot. */
-export function mixHash1(topicId: number, hash1: number): number {
+export function dedupHash1(topicId: number, hash1: number): number {
   const mixed = spread(hash1 ^ Math.imul(topicId + 1, 0x9e3779b1));
   return mixed === 0 ? 1 : mixed;
 }
@@ -25,12 +25,12 @@ export function mixHash1(topicId: number, hash1: number): number {
  * under a separate hash, so that a duplicate check sees only the first event, however often the id
  * was repeated.
  */
-export function repeatedHash1(hash1: number): number {
+export function repeatedIdHash1(hash1: number): number {
   const mixed = spread(hash1 ^ 0x27d4eb2f);
   return mixed === 0 ? 1 : mixed;
 }
 
 /** Returns the second hash, in 0 … 2^32-1. */
-export function mixHash2(topicId: number, hash2: number): number {
+export function dedupHash2(topicId: number, hash2: number): number {
   return spread(hash2 ^ Math.imul(topicId + 1, 0xc2b2ae35));
 }

@@ -7,7 +7,7 @@ import { MemoryLog } from "../../../log/memory/memory-log.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { Shard } from "../../../shard/shard.ts";
 import { openMemoryTree } from "../../../store/memory/memory-tree.ts";
-import { Catalog } from "../topics/catalog.ts";
+import { TopicCatalog } from "../topics/catalog.ts";
 import { DedupMaintenance } from "./dedup-maintenance.ts";
 import { TABLE_ENTRIES_MAX } from "./dedup-table.ts";
 import { EventList } from "../messages/event-list.ts";
@@ -37,7 +37,7 @@ function turn(): Promise<void> {
 class Database {
   readonly clock: SimulatedClock;
   readonly shard: Shard;
-  readonly catalog = new Catalog(defaults, {
+  readonly catalog = new TopicCatalog(defaults, {
     onCreated: () => {},
     onRemoved: () => {},
     onPartitions: () => {},

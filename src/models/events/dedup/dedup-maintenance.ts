@@ -13,13 +13,13 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { Block } from "../topics/block.ts";
-import type { Catalog } from "../topics/catalog.ts";
-import { mixHash1, mixHash2 } from "./dedup-hash.ts";
-import type { CoverageWriter } from "./dedup.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import { dedupHash1, dedupHash2 } from "./dedup-hash.ts";
+import type { IndexedOffsetsWriter } from "./dedup.ts";
 import { DedupIndex, REPLACED_ENTRIES_MAX } from "./dedup.ts";
-import { hashId1, hashId2 } from "../messages/event-list.ts";
+import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
 import { dedupHashesOf } from "./find-event.ts";
-import { progressOf } from "./known-id.ts";
+import { eventProgressOf } from "./known-id.ts";
 import type { LocatedEvent } from "./known-id.ts";
 import type { IdToRetain } from "./needed-ids.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
@@ -54,7 +54,7 @@ export class DedupMaintenance {
   readonly index: DedupIndex;
   readonly #shard: Shard;
   readonly #clock: Clock;
-  readonly #catalog: Catalog;
+  readonly #catalog: TopicCatalog;
   /** The partitions that have ids in the active table. */
   #touched = new Set<Partition>();
   /** The total size of the blocks whose ids are in the active table. */
@@ -68,7 +68,7 @@ export class DedupMaintenance {
   #stepping = false;
   #closed = false;
 
-  constructor(shard: Shard, clock: Clock, catalog: Catalog) {
+  constructor(shard: Shard, clock: Clock, catalog: TopicCatalog) {
     this.#shard = shard;
     this.#clock = clock;
     this.#catalog = catalog;
@@ -194,7 +194,7 @@ export class DedupMaintenance {
     this.#isFreezeDue = false;
   }
 
-  #coverage(): CoverageWriter {
+  #coverage(): IndexedOffsetsWriter {
     // Store no offsets during loading, because a partition's offset may be ahead of the ids that
     // have been added.
     if (this.#isFilling) return () => {};
@@ -251,8 +251,8 @@ export class DedupMaintenance {
     const { bytes, createdAt } = block;
     const start = block.start(position);
     const id = findIdRange(bytes, start, start + block.length(position));
-    const hash1 = mixHash1(topic.id, hashId1(bytes, id.start, id.end));
-    const hash2 = mixHash2(topic.id, hashId2(bytes, id.start, id.end));
+    const hash1 = dedupHash1(topic.id, primaryIdHash(bytes, id.start, id.end));
+    const hash2 = dedupHash2(topic.id, secondaryIdHash(bytes, id.start, id.end));
     const own = { partition: partition.number, offset: block.firstOffset + position };
     let first: LocatedEvent | undefined;
     let entries = 0;
@@ -274,7 +274,7 @@ export class DedupMaintenance {
       // Ask for the earlier event's progress only if the topic is open here. While it is being
       // moved to this shard, its groups are not known yet.
       const isOpen = this.#catalog.find(topic.ref) === topic;
-      if (isOpen ? progressOf(view, first) === "unfinished" : isFull) {
+      if (isOpen ? eventProgressOf(view, first) === "unfinished" : isFull) {
         return this.index.addRepeat([hash1, hash2], view, own);
       }
       if (isFull) this.index.remove(hash1, hash2, first.partition.number, first.offset);

@@ -7,10 +7,10 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { SegmentCursor } from "../../segments/merged-cursors.ts";
 import { MergedCursors } from "../../segments/merged-cursors.ts";
 import { segmentsToMerge } from "../../segments/segments-to-merge.ts";
-import type { EntrySource } from "./dedup-segment-writer.ts";
+import type { DedupEntrySource } from "./dedup-segment-writer.ts";
 import type { DedupSegment } from "./dedup-segment.ts";
-import { PAGE_ENTRIES, readDedupPage } from "./dedup-segment.ts";
-import { ENTRY_WORDS } from "./dedup-table.ts";
+import { DEDUP_ENTRIES_PER_PAGE, readDedupPage } from "./dedup-segment.ts";
+import { WORDS_PER_ENTRY } from "./dedup-table.ts";
 
 /** The number of segments of similar size that are merged into one. */
 const SEGMENTS_MERGED = 4;
@@ -43,9 +43,9 @@ class DedupSegmentCursor implements SegmentCursor {
   }
 
   next(view: ReadView): boolean {
-    this.at += ENTRY_WORDS;
+    this.at += WORDS_PER_ENTRY;
     if (this.at < this.words.length) return true;
-    if (this.#page * PAGE_ENTRIES >= this.#segment.entries) return false;
+    if (this.#page * DEDUP_ENTRIES_PER_PAGE >= this.#segment.entries) return false;
     this.words = readDedupPage(view, this.#segment, this.#page++);
     this.at = 0;
     return true;
@@ -58,7 +58,7 @@ function isBefore(a: DedupSegmentCursor, b: DedupSegmentCursor): boolean {
   return (a.words[a.at + 1] as number) < (b.words[b.at + 1] as number);
 }
 
-export class DedupMergeSource implements EntrySource {
+export class DedupMergeSource implements DedupEntrySource {
   readonly segments: readonly DedupSegment[];
   readonly entries: number;
   readonly #merged: MergedCursors<DedupSegmentCursor>;
@@ -71,10 +71,11 @@ export class DedupMergeSource implements EntrySource {
   }
 
   read(into: Uint32Array, tx: Transaction): void {
-    for (let filled = 0; filled < into.length; filled += ENTRY_WORDS) {
+    for (let filled = 0; filled < into.length; filled += WORDS_PER_ENTRY) {
       const { first } = this.#merged;
       assert(first !== undefined, "No more entries must be read than there are");
-      for (let k = 0; k < ENTRY_WORDS; k++) into[filled + k] = first.words[first.at + k] as number;
+      for (let k = 0; k < WORDS_PER_ENTRY; k++)
+        into[filled + k] = first.words[first.at + k] as number;
       this.#merged.advance(tx);
     }
   }

@@ -10,20 +10,20 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { addToBloomFilter, bloomFilterWordCount } from "../../../base/bloom-filter.ts";
 import {
   DedupSegment,
-  PAGE_ENTRIES,
-  PAGE_WORDS,
+  DEDUP_ENTRIES_PER_PAGE,
+  DEDUP_WORDS_PER_PAGE,
   entryPageCount,
   putDedupSegmentMeta,
 } from "./dedup-segment.ts";
 import type { DedupSegmentMeta } from "./dedup-segment.ts";
-import { ENTRY_WORDS } from "./dedup-table.ts";
+import { WORDS_PER_ENTRY } from "./dedup-table.ts";
 import { dedupPageKey } from "../topics/rows.ts";
 
 /** The number of pages written in one slice (64 KiB, about 0.3 ms). */
-export const SLICE_PAGES = 16;
+export const DEDUP_PAGES_PER_WRITE = 16;
 
 /** A stream of index entries, sorted by (hash1, hash2). */
-export interface EntrySource {
+export interface DedupEntrySource {
   readonly entries: number;
   /** Fills `into` with the next entries. */
   read(into: Uint32Array, tx: Transaction): void;
@@ -31,16 +31,16 @@ export interface EntrySource {
 
 export class DedupSegmentWriter {
   readonly id: number;
-  readonly #source: EntrySource;
+  readonly #source: DedupEntrySource;
   readonly #pages: number;
   readonly #filterWords: number;
   readonly #summary: Uint32Array;
   readonly #filter: Uint32Array;
-  readonly #page = new Uint32Array(PAGE_WORDS);
+  readonly #page = new Uint32Array(DEDUP_WORDS_PER_PAGE);
   /** The number of the next page to write. The summary pages follow the entry pages. */
   #next = 0;
 
-  constructor(id: number, source: EntrySource) {
+  constructor(id: number, source: DedupEntrySource) {
     assert(source.entries > 0, "A segment must have entries");
     this.id = id;
     this.#source = source;
@@ -56,8 +56,8 @@ export class DedupSegmentWriter {
 
   /** Writes the next pages. Returns true when all pages are written and finish() can be called. */
   writeSlice(tx: Transaction): boolean {
-    const pagesAll = this.#pages + Math.ceil(this.#summary.length / PAGE_WORDS);
-    const end = Math.min(pagesAll, this.#next + SLICE_PAGES);
+    const pagesAll = this.#pages + Math.ceil(this.#summary.length / DEDUP_WORDS_PER_PAGE);
+    const end = Math.min(pagesAll, this.#next + DEDUP_PAGES_PER_WRITE);
     for (; this.#next < end; this.#next++) {
       const words = this.#next < this.#pages ? this.#readEntries(tx) : this.#readSummary();
       const bytes = new Uint8Array(words.buffer, words.byteOffset, words.byteLength);
@@ -75,18 +75,18 @@ export class DedupSegmentWriter {
   }
 
   #readEntries(tx: Transaction): Uint32Array {
-    const left = this.#source.entries - this.#next * PAGE_ENTRIES;
-    const words = this.#page.subarray(0, Math.min(PAGE_ENTRIES, left) * ENTRY_WORDS);
+    const left = this.#source.entries - this.#next * DEDUP_ENTRIES_PER_PAGE;
+    const words = this.#page.subarray(0, Math.min(DEDUP_ENTRIES_PER_PAGE, left) * WORDS_PER_ENTRY);
     this.#source.read(words, tx);
     this.#summary[this.#filterWords + this.#next] = words[0] as number;
-    for (let at = 0; at < words.length; at += ENTRY_WORDS) {
+    for (let at = 0; at < words.length; at += WORDS_PER_ENTRY) {
       addToBloomFilter(this.#filter, words[at] as number, words[at + 1] as number);
     }
     return words;
   }
 
   #readSummary(): Uint32Array {
-    const at = (this.#next - this.#pages) * PAGE_WORDS;
-    return this.#summary.subarray(at, at + PAGE_WORDS);
+    const at = (this.#next - this.#pages) * DEDUP_WORDS_PER_PAGE;
+    return this.#summary.subarray(at, at + DEDUP_WORDS_PER_PAGE);
   }
 }

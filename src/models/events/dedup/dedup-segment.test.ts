@@ -11,11 +11,17 @@ import { RowStore } from "../../../../test/support/row-store.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { DedupSegmentWriter } from "./dedup-segment-writer.ts";
 import type { DedupSegment } from "./dedup-segment.ts";
-import { PAGE_ENTRIES, loadDedupSegments } from "./dedup-segment.ts";
+import { DEDUP_ENTRIES_PER_PAGE, loadDedupSegments } from "./dedup-segment.ts";
 import { dedupPageKey, dedupSegmentKey } from "../topics/rows.ts";
 
 test("DedupSegment.candidates() finds every entry of segments of all sizes", () => {
-  for (const count of [1, PAGE_ENTRIES, PAGE_ENTRIES + 1, 3 * PAGE_ENTRIES, 5000]) {
+  for (const count of [
+    1,
+    DEDUP_ENTRIES_PER_PAGE,
+    DEDUP_ENTRIES_PER_PAGE + 1,
+    3 * DEDUP_ENTRIES_PER_PAGE,
+    5000,
+  ]) {
     const store = new RowStore();
     const entries = hashedEntries(0, count);
     const segment = writeSegment(store, 1, sortedEntrySource(entries));

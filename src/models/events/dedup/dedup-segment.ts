@@ -7,7 +7,7 @@
  *     1   4  number of entries
  *     5   4  number of words in the Bloom filter
  *     9   6  newest: no event in the segment was created later, Unix ms
- *   kind 11  segment id, page number → page: up to PAGE_ENTRIES × 16 bytes
+ *   kind 11  segment id, page number → page: up to DEDUP_ENTRIES_PER_PAGE × 16 bytes
  *     pages 0 …     entries: hash1 u32, hash2 u32, offset low u32, offset high u16,
  *                   partition u16; sorted by (hash1, hash2); all pages but the last one are full
  *     later pages   summary: the filter's words, then the first hash1 of each entry page
@@ -24,7 +24,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { bloomFilterMayContain, isBloomFilterSize } from "../../../base/bloom-filter.ts";
 import type { CandidateVisitor } from "./dedup-table.ts";
-import { ENTRY_WORDS, entryOffset, entryPartition } from "./dedup-table.ts";
+import { WORDS_PER_ENTRY, entryOffset, entryPartition } from "./dedup-table.ts";
 import {
   dedupPageKey,
   dedupPagesPrefix,
@@ -37,8 +37,8 @@ import {
  * The number of entries in a full page. With its checksum a page stays under 4080 bytes, which fit
  * in one LMDB overflow page; a few more entries would need two.
  */
-export const PAGE_ENTRIES = 252;
-export const PAGE_WORDS = PAGE_ENTRIES * ENTRY_WORDS;
+export const DEDUP_ENTRIES_PER_PAGE = 252;
+export const DEDUP_WORDS_PER_PAGE = DEDUP_ENTRIES_PER_PAGE * WORDS_PER_ENTRY;
 
 const VERSION = 1;
 const META_BYTES = 15;
@@ -55,7 +55,7 @@ export interface DedupSegmentMeta {
 
 /** Returns the number of pages needed for this many entries. */
 export function entryPageCount(entries: number): number {
-  return Math.ceil(entries / PAGE_ENTRIES);
+  return Math.ceil(entries / DEDUP_ENTRIES_PER_PAGE);
 }
 
 /** A completely written segment, with its summary in memory. */
@@ -92,7 +92,7 @@ export class DedupSegment {
     const [hash1, hash2] = hashes;
     for (let page = this.#firstPage(hash1); page < this.#firstHashes.length; page++) {
       const words = readDedupPage(view, this, page);
-      for (let at = firstEntry(words, hash1); at < words.length; at += ENTRY_WORDS) {
+      for (let at = firstEntry(words, hash1); at < words.length; at += WORDS_PER_ENTRY) {
         if (words[at] !== hash1 || (words[at + 1] as number) > hash2) return false;
         if (words[at + 1] !== hash2) continue;
         const high = words[at + 3] as number;
@@ -122,13 +122,13 @@ export class DedupSegment {
 /** Returns the word index of the first entry whose hash1 is at least `hash1`. */
 function firstEntry(words: Uint32Array, hash1: number): number {
   let low = 0;
-  let high = words.length / ENTRY_WORDS;
+  let high = words.length / WORDS_PER_ENTRY;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((words[middle * ENTRY_WORDS] as number) < hash1) low = middle + 1;
+    if ((words[middle * WORDS_PER_ENTRY] as number) < hash1) low = middle + 1;
     else high = middle;
   }
-  return low * ENTRY_WORDS;
+  return low * WORDS_PER_ENTRY;
 }
 
 /** Reads an entry page as 32-bit words. */
@@ -137,8 +137,8 @@ export function readDedupPage(
   segment: { readonly id: number; readonly entries: number },
   page: number,
 ): Uint32Array {
-  const entries = Math.min(PAGE_ENTRIES, segment.entries - page * PAGE_ENTRIES);
-  return readWords(view, dedupPageKey(segment.id, page), entries * ENTRY_WORDS);
+  const entries = Math.min(DEDUP_ENTRIES_PER_PAGE, segment.entries - page * DEDUP_ENTRIES_PER_PAGE);
+  return readWords(view, dedupPageKey(segment.id, page), entries * WORDS_PER_ENTRY);
 }
 
 function readWords(view: ReadView, key: Key, count: number): Uint32Array {
@@ -183,8 +183,8 @@ function readMeta(id: number, row: Uint8Array): DedupSegmentMeta {
 function readSummary(view: ReadView, meta: DedupSegmentMeta): Uint32Array {
   const pages = entryPageCount(meta.entries);
   const summary = new Uint32Array(meta.filterWords + pages);
-  for (let at = 0, page = pages; at < summary.length; at += PAGE_WORDS, page++) {
-    const count = Math.min(PAGE_WORDS, summary.length - at);
+  for (let at = 0, page = pages; at < summary.length; at += DEDUP_WORDS_PER_PAGE, page++) {
+    const count = Math.min(DEDUP_WORDS_PER_PAGE, summary.length - at);
     summary.set(readWords(view, dedupPageKey(meta.id, page), count), at);
   }
   return summary;
@@ -203,9 +203,9 @@ export function putDedupSegmentMeta(tx: Transaction, meta: DedupSegmentMeta): vo
 /** Deletes the segment with its pages. */
 export function deleteDedupSegment(tx: Transaction, id: number): void {
   tx.delete(dedupSegmentKey(id));
-  deletePages(tx, id);
+  deleteDedupPages(tx, id);
 }
 
-export function deletePages(tx: Transaction, id: number): void {
+export function deleteDedupPages(tx: Transaction, id: number): void {
   tx.deleteRange(dedupPagesPrefix(id), prefixEnd(dedupPagesPrefix(id)));
 }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mixHash1, mixHash2 } from "./dedup-hash.ts";
+import { dedupHash1, dedupHash2 } from "./dedup-hash.ts";
 import {
   DedupTable,
-  ENTRY_WORDS,
-  PROBE_MAX,
+  WORDS_PER_ENTRY,
+  PROBE_DISTANCE_MAX,
   TABLE_ENTRIES_MAX,
   TABLE_SLOTS_MAX,
 } from "./dedup-table.ts";
@@ -21,18 +21,18 @@ function places(table: DedupTable, hash1: number, hash2: number): Place[] {
 }
 
 function words(table: DedupTable): Uint32Array {
-  const all = new Uint32Array(table.count * ENTRY_WORDS);
+  const all = new Uint32Array(table.count * WORDS_PER_ENTRY);
   table.read(0, all);
   return all;
 }
 
 function assertSorted(all: Uint32Array): void {
-  for (let at = ENTRY_WORDS; at < all.length; at += ENTRY_WORDS) {
-    const a1 = all[at - ENTRY_WORDS] as number;
-    const a2 = all[at - ENTRY_WORDS + 1] as number;
+  for (let at = WORDS_PER_ENTRY; at < all.length; at += WORDS_PER_ENTRY) {
+    const a1 = all[at - WORDS_PER_ENTRY] as number;
+    const a2 = all[at - WORDS_PER_ENTRY + 1] as number;
     const b1 = all[at] as number;
     const b2 = all[at + 1] as number;
-    assert.ok(a1 < b1 || (a1 === b1 && a2 <= b2), `entry ${at / ENTRY_WORDS}`);
+    assert.ok(a1 < b1 || (a1 === b1 && a2 <= b2), `entry ${at / WORDS_PER_ENTRY}`);
   }
 }
 
@@ -75,32 +75,32 @@ test("DedupTable.add() grows the table, keeps it sorted and loses nothing", () =
   const table = new DedupTable();
   const count = 50_000;
   for (let i = 0; i < count; i++) {
-    assert.ok(table.add(mixHash1(1, i), mixHash2(1, i), i % 7, i));
+    assert.ok(table.add(dedupHash1(1, i), dedupHash2(1, i), i % 7, i));
   }
   assert.equal(table.count, count);
   assertSorted(words(table));
   for (let i = 0; i < count; i++) {
-    assert.deepEqual(places(table, mixHash1(1, i), mixHash2(1, i)), [[i % 7, i]]);
+    assert.deepEqual(places(table, dedupHash1(1, i), dedupHash2(1, i)), [[i % 7, i]]);
   }
   for (let i = count; i < 2 * count; i++) {
-    assert.equal(table.find(mixHash1(1, i), mixHash2(1, i)), -1);
+    assert.equal(table.find(dedupHash1(1, i), dedupHash2(1, i)), -1);
   }
 });
 
 test("DedupTable.add() accepts TABLE_ENTRIES_MAX entries and then returns false", () => {
   const table = new DedupTable();
-  for (let i = 0; i < TABLE_ENTRIES_MAX; i++) assert.ok(table.add(mixHash1(1, i), i, 0, i));
+  for (let i = 0; i < TABLE_ENTRIES_MAX; i++) assert.ok(table.add(dedupHash1(1, i), i, 0, i));
   assert.equal(table.slots, TABLE_SLOTS_MAX);
   assert.equal(table.add(5, 5, 5, 5), false);
   assert.equal(table.count, TABLE_ENTRIES_MAX);
 });
 
-test("DedupTable.add() returns false when PROBE_MAX equal hashes would make it slow", () => {
+test("DedupTable.add() returns false when PROBE_DISTANCE_MAX equal hashes would make it slow", () => {
   for (const hash of [1, 0x12345678, 0xffffffff]) {
     const table = new DedupTable();
     let added = 0;
     while (added < 5000 && table.add(hash, 1, 0, added)) added++;
-    assert.equal(added, PROBE_MAX + 1);
+    assert.equal(added, PROBE_DISTANCE_MAX + 1);
     assert.equal(places(table, hash, 1).length, added);
   }
 });
@@ -127,10 +127,10 @@ test("DedupTable.remove() removes one entry and keeps all others findable", () =
 
 test("DedupTable.clear() empties the table and keeps its capacity", () => {
   const table = new DedupTable();
-  for (let i = 0; i < 10_000; i++) table.add(mixHash1(1, i), i, 0, i);
+  for (let i = 0; i < 10_000; i++) table.add(dedupHash1(1, i), i, 0, i);
   const { slots } = table;
   table.clear();
   assert.equal(table.count, 0);
   assert.equal(table.slots, slots);
-  assert.equal(table.find(mixHash1(1, 5), 5), -1);
+  assert.equal(table.find(dedupHash1(1, 5), 5), -1);
 });

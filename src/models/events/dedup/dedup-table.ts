@@ -11,9 +11,9 @@
  * first larger hash, so a miss, which is the usual case, is as cheap as a hit. The table can be
  * written as a segment without sorting. Growing the table takes a single pass.
  *
- * Invariants: an entry is in its home slot or at most PROBE_MAX slots after it, with no empty slot
- * in between. Probing does not wrap around: the last home slot is followed by PROBE_MAX more slots
- * and one slot that always stays empty.
+ * Invariants: an entry is in its home slot or at most PROBE_DISTANCE_MAX slots after it, with no
+ * empty slot in between. Probing does not wrap around: the last home slot is followed by
+ * PROBE_DISTANCE_MAX more slots and one slot that always stays empty.
  */
 import { assert } from "../../../base/assert.ts";
 
@@ -37,10 +37,10 @@ export const TABLE_ENTRIES_MAX = TABLE_SLOTS_MAX * LOAD_MAX;
  * The maximum distance between an entry and its home slot. Well-distributed hashes stay below a few
  * hundred. Many equal hashes make the table full early instead of making it slow.
  */
-export const PROBE_MAX = 1024;
+export const PROBE_DISTANCE_MAX = 1024;
 
 /** The number of 32-bit words in a table slot, and in an entry of a segment page. */
-export const ENTRY_WORDS = 4;
+export const WORDS_PER_ENTRY = 4;
 /** Up to this many words are moved in a loop, which is cheaper than a call of copyWithin(). */
 const COPIED_WORDS_MAX = 64;
 const HIGH = 0x100000000;
@@ -56,7 +56,7 @@ export function entryPartition(high: number): number {
 }
 
 function allocate(slots: number): Uint32Array {
-  return new Uint32Array((slots + PROBE_MAX + 1) * ENTRY_WORDS);
+  return new Uint32Array((slots + PROBE_DISTANCE_MAX + 1) * WORDS_PER_ENTRY);
 }
 
 export class DedupTable {
@@ -90,7 +90,7 @@ export class DedupTable {
   /**
    * Adds an entry, even if entries with equal hashes exist. `hash1` must be at least 1. Returns
    * false if the table has TABLE_ENTRIES_MAX entries, or if there is no empty slot within
-   * PROBE_MAX.
+   * PROBE_DISTANCE_MAX.
    */
   // oxlint-disable-next-line max-params -- called for every event: an object would be garbage
   add(hash1: number, hash2: number, partition: number, offset: number): boolean {
@@ -99,17 +99,17 @@ export class DedupTable {
       this.#grow();
     }
     const words = this.#words;
-    const home = (hash1 >>> this.#shift) * ENTRY_WORDS;
+    const home = (hash1 >>> this.#shift) * WORDS_PER_ENTRY;
     let at = home;
     let there = words[at] as number;
     while (there !== 0 && there <= hash1) {
       if (there === hash1 && (words[at + 1] as number) > hash2) break;
-      at += ENTRY_WORDS;
+      at += WORDS_PER_ENTRY;
       there = words[at] as number;
     }
     let empty = at;
-    while (words[empty] !== 0) empty += ENTRY_WORDS;
-    if (empty - home > PROBE_MAX * ENTRY_WORDS) return false;
+    while (words[empty] !== 0) empty += WORDS_PER_ENTRY;
+    if (empty - home > PROBE_DISTANCE_MAX * WORDS_PER_ENTRY) return false;
     if (empty > at) moveUp(words, at, empty);
     words[at] = hash1;
     words[at + 1] = hash2;
@@ -130,17 +130,17 @@ export class DedupTable {
   /** Returns the word index of the first entry with these hashes, or -1. */
   find(hash1: number, hash2: number): number {
     const words = this.#words;
-    let at = (hash1 >>> this.#shift) * ENTRY_WORDS;
+    let at = (hash1 >>> this.#shift) * WORDS_PER_ENTRY;
     let there = words[at] as number;
     while (there !== 0 && there < hash1) {
-      at += ENTRY_WORDS;
+      at += WORDS_PER_ENTRY;
       there = words[at] as number;
     }
     while (there === hash1) {
       const second = words[at + 1] as number;
       if (second === hash2) return at;
       if (second > hash2) return -1;
-      at += ENTRY_WORDS;
+      at += WORDS_PER_ENTRY;
       there = words[at] as number;
     }
     return -1;
@@ -149,7 +149,7 @@ export class DedupTable {
   /** Returns the next entry with the same hashes, or -1. `entry` comes from find() or next(). */
   next(entry: number): number {
     const words = this.#words;
-    const next = entry + ENTRY_WORDS;
+    const next = entry + WORDS_PER_ENTRY;
     return words[next] === words[entry] && words[next + 1] === words[entry + 1] ? next : -1;
   }
 
@@ -165,10 +165,10 @@ export class DedupTable {
   remove(entry: number): void {
     const words = this.#words;
     assert(words[entry] !== 0, "The entry to remove must be there");
-    let end = entry + ENTRY_WORDS;
-    while (words[end] !== 0 && this.#home(end) < end) end += ENTRY_WORDS;
-    words.copyWithin(entry, entry + ENTRY_WORDS, end);
-    words.fill(0, end - ENTRY_WORDS, end);
+    let end = entry + WORDS_PER_ENTRY;
+    while (words[end] !== 0 && this.#home(end) < end) end += WORDS_PER_ENTRY;
+    words.copyWithin(entry, entry + WORDS_PER_ENTRY, end);
+    words.fill(0, end - WORDS_PER_ENTRY, end);
     this.#count--;
   }
 
@@ -186,17 +186,17 @@ export class DedupTable {
     const words = this.#words;
     let filled = 0;
     let at = position;
-    for (; filled < into.length; at += ENTRY_WORDS) {
+    for (; filled < into.length; at += WORDS_PER_ENTRY) {
       assert(at < words.length, "No more entries must be read than there are");
       if (words[at] === 0) continue;
-      for (let k = 0; k < ENTRY_WORDS; k++) into[filled++] = words[at + k] as number;
+      for (let k = 0; k < WORDS_PER_ENTRY; k++) into[filled++] = words[at + k] as number;
     }
     return at;
   }
 
   /** Returns the word index of the home slot of the entry at `at`. */
   #home(at: number): number {
-    return ((this.#words[at] as number) >>> this.#shift) * ENTRY_WORDS;
+    return ((this.#words[at] as number) >>> this.#shift) * WORDS_PER_ENTRY;
   }
 
   /**
@@ -209,11 +209,11 @@ export class DedupTable {
     this.#shift--;
     this.#words = allocate(this.#slots);
     let free = 0;
-    for (let from = 0; from < old.length; from += ENTRY_WORDS) {
+    for (let from = 0; from < old.length; from += WORDS_PER_ENTRY) {
       if (old[from] === 0) continue;
-      const at = Math.max(free, ((old[from] as number) >>> this.#shift) * ENTRY_WORDS);
-      for (let k = 0; k < ENTRY_WORDS; k++) this.#words[at + k] = old[from + k] as number;
-      free = at + ENTRY_WORDS;
+      const at = Math.max(free, ((old[from] as number) >>> this.#shift) * WORDS_PER_ENTRY);
+      for (let k = 0; k < WORDS_PER_ENTRY; k++) this.#words[at + k] = old[from + k] as number;
+      free = at + WORDS_PER_ENTRY;
     }
     assert(free < this.#words.length, "The last slot must stay empty");
   }
@@ -222,8 +222,8 @@ export class DedupTable {
 /** Moves words[from … to) up by one slot; the slot at `to` is empty. */
 function moveUp(words: Uint32Array, from: number, to: number): void {
   if (to - from > COPIED_WORDS_MAX) {
-    words.copyWithin(from + ENTRY_WORDS, from, to);
+    words.copyWithin(from + WORDS_PER_ENTRY, from, to);
     return;
   }
-  for (let at = to - 1; at >= from; at--) words[at + ENTRY_WORDS] = words[at] as number;
+  for (let at = to - 1; at >= from; at--) words[at + WORDS_PER_ENTRY] = words[at] as number;
 }

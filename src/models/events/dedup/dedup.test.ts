@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
-import { mixHash1, mixHash2 } from "./dedup-hash.ts";
-import { PROBE_MAX } from "./dedup-table.ts";
+import { dedupHash1, dedupHash2 } from "./dedup-hash.ts";
+import { PROBE_DISTANCE_MAX } from "./dedup-table.ts";
 import { DedupIndex } from "./dedup.ts";
 import { dedupPageKey, dedupCoverageKey } from "../topics/rows.ts";
 
@@ -25,14 +25,19 @@ class Ids {
   }
 
   addOne(id: number): void {
-    this.index.add(mixHash1(1, id), mixHash2(1, id), id % 5, id);
+    this.index.add(dedupHash1(1, id), dedupHash2(1, id), id % 5, id);
   }
 
   /** Returns whether the index has the id, verifying the candidates as a real caller does. */
   has(id: number): boolean {
-    return this.index.candidates(mixHash1(1, id), mixHash2(1, id), this.store, (part, offset) => {
-      return part === id % 5 && offset === id;
-    });
+    return this.index.candidates(
+      dedupHash1(1, id),
+      dedupHash2(1, id),
+      this.store,
+      (part, offset) => {
+        return part === id % 5 && offset === id;
+      },
+    );
   }
 
   /** Returns the stored offset up to which all ids are in segments. */
@@ -127,7 +132,7 @@ test("DedupIndex merges segments into few, and leaves no pages of the old ones",
 
 test("DedupIndex freezes a table that equal hashes fill early, and continues", () => {
   const ids = new Ids();
-  for (let offset = 0; offset < 3 * PROBE_MAX; offset++) ids.index.add(9, 9, 0, offset);
+  for (let offset = 0; offset < 3 * PROBE_DISTANCE_MAX; offset++) ids.index.add(9, 9, 0, offset);
   assert.equal(ids.index.backlog, 2);
   for (const flushed of [false, true]) {
     if (flushed) ids.work();
@@ -136,7 +141,7 @@ test("DedupIndex freezes a table that equal hashes fill early, and continues", (
       seen.add(offset);
       return false;
     });
-    assert.equal(seen.size, 3 * PROBE_MAX);
+    assert.equal(seen.size, 3 * PROBE_DISTANCE_MAX);
   }
 });
 

@@ -22,9 +22,9 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { repeatedHash1 } from "./dedup-hash.ts";
+import { repeatedIdHash1 } from "./dedup-hash.ts";
 import { DedupMergeSource, dedupSegmentsToMerge } from "./dedup-merge.ts";
-import type { EntrySource } from "./dedup-segment-writer.ts";
+import type { DedupEntrySource } from "./dedup-segment-writer.ts";
 import { DedupSegmentWriter } from "./dedup-segment-writer.ts";
 import type { DedupSegment } from "./dedup-segment.ts";
 import { deleteDedupSegment, loadDedupSegments } from "./dedup-segment.ts";
@@ -33,10 +33,10 @@ import { DedupTable } from "./dedup-table.ts";
 import { dedupPagesPrefix, prefixEnd } from "../topics/rows.ts";
 
 /** Stores, for each partition, the offset below which all ids are in segments. */
-export type CoverageWriter = (tx: Transaction) => void;
+export type IndexedOffsetsWriter = (tx: Transaction) => void;
 
 /** Runs an operation and returns its result. Throws if the operation was undone. */
-export type RunOperation = <T>(operation: (tx: Transaction) => T) => T;
+export type DedupOperationRunner = <T>(operation: (tx: Transaction) => T) => T;
 
 const SEGMENT_ID_MAX = 0xffffffff;
 /**
@@ -57,7 +57,7 @@ interface FrozenTable {
    * Stores the offsets up to which ids are in segments once this table is written. A rollback
    * clears it, because those offsets may be assigned again.
    */
-  coverage: CoverageWriter | undefined;
+  coverage: IndexedOffsetsWriter | undefined;
 }
 
 interface MergeJob {
@@ -66,7 +66,7 @@ interface MergeJob {
 }
 
 export class DedupIndex {
-  readonly #onFreeze: () => CoverageWriter;
+  readonly #onFreeze: () => IndexedOffsetsWriter;
   #active = new DedupTable();
   /** The tables that wait to be written as segments, oldest first. */
   #frozen: FrozenTable[] = [];
@@ -86,7 +86,7 @@ export class DedupIndex {
    * `onFreeze` captures the offsets up to which ids are indexed, and must not include ids that are
    * not added yet: add() may freeze a table in the middle of an operation.
    */
-  constructor(onFreeze: () => CoverageWriter) {
+  constructor(onFreeze: () => IndexedOffsetsWriter) {
     this.#onFreeze = onFreeze;
   }
 
@@ -187,7 +187,7 @@ export class DedupIndex {
     view: ReadView,
     visit: CandidateVisitor,
   ): boolean {
-    return this.candidates(repeatedHash1(hash1), hash2, view, visit);
+    return this.candidates(repeatedIdHash1(hash1), hash2, view, visit);
   }
 
   /** Adds an event whose id has an entry already; candidates() does not visit it. */
@@ -198,7 +198,7 @@ export class DedupIndex {
   ): void {
     let count = 0;
     if (this.repeats(hashes, view, () => ++count >= ID_REPEATS_MAX)) return;
-    this.add(repeatedHash1(hashes[0]), hashes[1], place.partition, place.offset);
+    this.add(repeatedIdHash1(hashes[0]), hashes[1], place.partition, place.offset);
   }
 
   /**
@@ -208,7 +208,7 @@ export class DedupIndex {
   // oxlint-disable-next-line max-params -- the same four as add()
   remove(hash1: number, hash2: number, partition: number, offset: number): boolean {
     const table = this.#active;
-    for (const first of [hash1, repeatedHash1(hash1)]) {
+    for (const first of [hash1, repeatedIdHash1(hash1)]) {
       for (let entry = table.find(first, hash2); entry >= 0; entry = table.next(entry)) {
         if (table.partition(entry) !== partition || table.offset(entry) !== offset) continue;
         table.remove(entry);
@@ -235,7 +235,7 @@ export class DedupIndex {
    * whether work remains. If the operation fails, this rethrows, and later calls write the segment
    * again from its start.
    */
-  step(run: RunOperation): boolean {
+  step(run: DedupOperationRunner): boolean {
     try {
       if (this.#hasStrayPages) run((tx) => this.#deleteStrayPages(tx));
       else if (this.#frozen.length > 0) run((tx) => this.#flushSlice(tx));
@@ -270,7 +270,7 @@ export class DedupIndex {
       others++;
       return false;
     };
-    if (this.#visit([repeatedHash1(hash1), hash2], { view, since: before }, isOwn)) return;
+    if (this.#visit([repeatedIdHash1(hash1), hash2], { view, since: before }, isOwn)) return;
     others = 0;
     if (this.#visit([hash1, hash2], { view, since: before }, isOwn)) return;
     if (others < ID_REPEATS_MAX) this.add(hash1, hash2, partition, offset);
@@ -390,7 +390,7 @@ export class DedupIndex {
   }
 }
 
-function tableSource(table: DedupTable): EntrySource {
+function tableSource(table: DedupTable): DedupEntrySource {
   let position = 0;
   return {
     entries: table.count,

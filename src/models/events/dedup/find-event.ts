@@ -6,8 +6,8 @@
 import type { ReadView } from "../../../store/base-tree.ts";
 import { ID_REPEATS_MAX } from "./dedup.ts";
 import type { DedupIndex } from "./dedup.ts";
-import { mixHash1, mixHash2 } from "./dedup-hash.ts";
-import { hashId1, hashId2 } from "../messages/event-list.ts";
+import { dedupHash1, dedupHash2 } from "./dedup-hash.ts";
+import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
 import { findBlock, findStoredEvent } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { blockKeyOffset } from "../topics/rows.ts";
@@ -67,8 +67,8 @@ export function dedupHashesOf(
   id: Buffer,
 ): readonly [number, number] {
   return [
-    mixHash1(topic.id, hashId1(id, 0, id.length)),
-    mixHash2(topic.id, hashId2(id, 0, id.length)),
+    dedupHash1(topic.id, primaryIdHash(id, 0, id.length)),
+    dedupHash2(topic.id, secondaryIdHash(id, 0, id.length)),
   ];
 }
 

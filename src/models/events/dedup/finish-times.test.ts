@@ -5,7 +5,7 @@ import { shardTimeMs } from "../../../base/ids.ts";
 import {
   consumedUntil,
   expireFinishTimes,
-  GRACE_MS_MAX,
+  DEDUP_GRACE_MS_MAX,
   dedupGraceMs,
   lastFinishTime,
   recordFinishTime,
@@ -31,7 +31,7 @@ test("dedupGraceMs() is 1% of dedupTtlMs, up to a limit", () => {
     [0, 0],
     [99, 0],
     [60_000, 600],
-    [7e8, GRACE_MS_MAX],
+    [7e8, DEDUP_GRACE_MS_MAX],
   ] as const) {
     fixture.settings.dedupTtlMs = ttl;
     assert.equal(dedupGraceMs(partition), grace);

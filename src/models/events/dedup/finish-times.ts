@@ -18,9 +18,14 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DueSpan } from "../topics/due-span.ts";
 import type { Partition } from "../topics/partition.ts";
-import { consumedKey, finishTimesPrefix, prefixEnd, readLastOffset } from "../topics/rows.ts";
+import {
+  consumedUntilKey,
+  finishTimesPrefix,
+  prefixEnd,
+  readTrailingKeyOffset,
+} from "../topics/rows.ts";
 
-export const GRACE_MS_MAX = 600_000;
+export const DEDUP_GRACE_MS_MAX = 600_000;
 export const FINISH_TIMES_PER_ROW = 16;
 const TIME_BYTES = 6;
 /** An upper bound of the space that the key of either kind of row takes in a log record. */
@@ -30,7 +35,7 @@ const OPERATION_ROWS = 1024;
 
 /** Returns the grace period: how much longer than `dedupTtlMs` an id may be remembered. */
 export function dedupGraceMs({ topic }: Partition): number {
-  return Math.min(Math.floor(topic.settings.dedupTtlMs / 100), GRACE_MS_MAX);
+  return Math.min(Math.floor(topic.settings.dedupTtlMs / 100), DEDUP_GRACE_MS_MAX);
 }
 
 /** Records that a group has acknowledged these events or made them dead letters. */
@@ -60,7 +65,7 @@ export function lastFinishTime(
 ): number {
   let last = 0;
   for (const [key, row] of view.range(rowKey(partition, offset), keyAt(partition, end))) {
-    const first = readLastOffset(key);
+    const first = readTrailingKeyOffset(key);
     const from = Math.max(0, offset - first);
     last = Math.max(last, ...timesOf(row).slice(from, end - first));
   }
@@ -69,11 +74,11 @@ export function lastFinishTime(
 
 /** Returns the due time up to which private subscriptions have consumed the partition, or 0. */
 export function consumedUntil(view: ReadView, { topic, number }: Partition): number {
-  const value = view.get(consumedKey(topic.id, number));
+  const value = view.get(consumedUntilKey(topic.id, number));
   return value === undefined ? 0 : (timesOf(value)[0] as number);
 }
 
-export interface ExpiredTimes {
+export interface FinishTimeExpiryResult {
   /** The offset to continue from, or undefined if all rows were examined. */
   readonly next: number | undefined;
   /** Whether any of the examined rows was kept. */
@@ -88,13 +93,14 @@ export function expireFinishTimes(
   tx: Transaction,
   partition: Partition,
   { from, until }: { readonly from: number; readonly until: number },
-): ExpiredTimes {
+): FinishTimeExpiryResult {
   const end = prefixEnd(finishTimesPrefix(partition.topic.id, partition.number));
   const rows = [...tx.range(keyAt(partition, from), end, { limit: OPERATION_ROWS })];
   const expired = rows.filter(([, row]) => Math.max(...timesOf(row)) <= until);
   for (const [key] of expired) tx.delete(key);
   const last = rows[OPERATION_ROWS - 1];
-  const next = last === undefined ? undefined : readLastOffset(last[0]) + FINISH_TIMES_PER_ROW;
+  const next =
+    last === undefined ? undefined : readTrailingKeyOffset(last[0]) + FINISH_TIMES_PER_ROW;
   return { next, hasKept: expired.length < rows.length };
 }
 
@@ -104,7 +110,7 @@ function noteConsumed(tx: Transaction, partition: Partition, due: number): void 
   // Store the due time plus dedupGraceMs(), so that the row is rewritten only once in that period.
   const value = Buffer.alloc(TIME_BYTES);
   value.writeUIntLE(due + dedupGraceMs(partition), 0, TIME_BYTES);
-  putWithReserve(tx, consumedKey(partition.topic.id, partition.number), value);
+  putWithReserve(tx, consumedUntilKey(partition.topic.id, partition.number), value);
 }
 
 /** Writes a row using the disk reserve, because acknowledgements must succeed on a full disk. */

@@ -46,14 +46,14 @@ export function isIdRemembered(view: ReadView, event: LocatedEvent, now: number)
   if (stored.due + dedupGraceMs(partition) + dedupTtlMs > now) return true;
   const finishedAt = lastFinishTime(view, partition, { offset, end: offset + 1 });
   if (finishedAt > 0 && finishedAt + dedupTtlMs > now) return true;
-  return progressOf(view, event) === "unfinished";
+  return eventProgressOf(view, event) === "unfinished";
 }
 
 /**
  * Returns the event's progress. It is unfinished until every group has acknowledged it or made it a
  * dead letter.
  */
-export function progressOf(
+export function eventProgressOf(
   view: ReadView,
   { partition, offset, stored }: LocatedEvent,
 ): EventProgress {

@@ -10,7 +10,7 @@ import type { Key } from "../../../base/key.ts";
 import { keyU16, keyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { Block } from "../topics/block.ts";
-import { dueSpanOf } from "../topics/due-index.ts";
+import { decodeDueSpan } from "../topics/due-index.ts";
 import { firstSequenceSince } from "../topics/fired-search.ts";
 import { firedRowSpans, firstFiredSequence, firedRowKeyAt } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
@@ -22,7 +22,7 @@ import {
   finishTimesPrefix,
   GROUP_PREFIX_LENGTH,
   prefixEnd,
-  readLastOffset,
+  readTrailingKeyOffset,
 } from "../topics/rows.ts";
 import { endOffsetBefore } from "./find-event.ts";
 import { consumedUntil, dedupGraceMs, FINISH_TIMES_PER_ROW } from "./finish-times.ts";
@@ -73,7 +73,10 @@ export function* idsToRetain(
 }
 
 /** Yields the rows of the partition's retries, parked events and dead letters, for all groups. */
-export function* failedRows(view: ReadView, partition: Partition): Generator<Row | undefined> {
+export function* scanFailedEventRows(
+  view: ReadView,
+  partition: Partition,
+): Generator<Row | undefined> {
   for (const kind of ["retries", "parked", "dead"] as const) {
     const all = failedRowsPrefix(kind, partition.topic.id);
     for (let start = all; ;) {
@@ -93,14 +96,14 @@ function* neededOffsets(
   { end, now }: { readonly end: number; readonly now: number },
 ): Generator<Offsets | undefined> {
   for (const row of inSteps(view, partition.duesPrefix, partition.duesEnd)) {
-    yield row && dueSpanOf(row);
+    yield row && decodeDueSpan(row);
   }
-  for (const row of failedRows(view, partition)) {
-    yield row && { offset: readLastOffset(row[0]), count: 1 };
+  for (const row of scanFailedEventRows(view, partition)) {
+    yield row && { offset: readTrailingKeyOffset(row[0]), count: 1 };
   }
   const times = finishTimesPrefix(partition.topic.id, partition.number);
   for (const row of inSteps(view, times, times + keyU48(end))) {
-    yield row && { offset: readLastOffset(row[0]), count: FINISH_TIMES_PER_ROW };
+    yield row && { offset: readTrailingKeyOffset(row[0]), count: FINISH_TIMES_PER_ROW };
   }
   // An event that was due at this time or later is remembered even if it was finished immediately.
   const dueSince = now - partition.topic.settings.dedupTtlMs - dedupGraceMs(partition) + 1;

@@ -11,7 +11,13 @@
  * that has started and finished a less urgent event while they waited.
  */
 import type { Clock } from "../../../ports/clock.ts";
-import type { Delivery, Group, Member, TakenRetry, TakenSpan } from "../groups/group.ts";
+import type {
+  Delivery,
+  Group,
+  GroupMember,
+  DequeuedRetry,
+  DequeuedEventRange,
+} from "../groups/group.ts";
 
 /** The interval between two checks of a group. */
 const CHECK_INTERVAL_MS = 100;
@@ -23,11 +29,11 @@ const BUFFERED_MS = 1000;
 
 /** The methods of `Dispatcher` that the balancer uses. */
 interface BalancerDispatcher {
-  takeBack(member: Member, deliveries: readonly Delivery[], reason: string): void;
+  takeBack(member: GroupMember, deliveries: readonly Delivery[], reason: string): void;
   requestPump(group: Group): void;
 }
 
-export class Balancer {
+export class DeliveryBalancer {
   readonly #clock: Clock;
   readonly #dispatcher: BalancerDispatcher;
   #closed = false;
@@ -76,7 +82,7 @@ export class Balancer {
   #share(group: Group): void {
     const old = this.#clock.monotonic() - BUFFERED_MS;
     const idle = Array.from(group.members.values()).filter((member) => member.isIdle);
-    const isWanted = ({ at }: TakenSpan | TakenRetry): boolean =>
+    const isWanted = ({ at }: DequeuedEventRange | DequeuedRetry): boolean =>
       idle.some(({ partitions }) => partitions.includes(at));
     for (const member of group.members.values()) {
       if (!canShare(member)) continue;
@@ -118,7 +124,7 @@ export class Balancer {
  * Returns whether the member could have received the delivery, and has handled a less urgent
  * delivery since it was sent.
  */
-function hasPassed(member: Member, { sentAt, priority, spans, retries }: Delivery): boolean {
+function hasPassed(member: GroupMember, { sentAt, priority, spans, retries }: Delivery): boolean {
   if (member.doneStartedAt <= sentAt || member.donePriority >= priority) return false;
   return [...spans, ...retries].every(({ at }) => member.partitions.includes(at));
 }
@@ -131,7 +137,7 @@ function mayInvertPriorities({ members, topic }: Group): boolean {
 }
 
 /** Returns whether the member has buffered deliveries and supports revocations. */
-function canShare({ isReturning, buffered }: Member): boolean {
+function canShare({ isReturning, buffered }: GroupMember): boolean {
   return isReturning && buffered.size > 0;
 }
 
@@ -154,7 +160,7 @@ function hasSurplus(group: Group): boolean {
   return false;
 }
 
-function couldTakeMore(member: Member): boolean {
+function couldTakeMore(member: GroupMember): boolean {
   const { isPaced, isStuck, isReturning, credits } = member;
   // Exclude members that can reconnect (`isReturning`), because they request more credits
   // themselves.

@@ -9,11 +9,11 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Delivery, Group } from "../groups/group.ts";
-import type { Alarm, Sleeper } from "../timing/alarm.ts";
+import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import { putLease } from "./lease-row.ts";
 import { needsLease } from "./start-records.ts";
 
-export class CancelledWork {
+export class CancelledDeliveryTracker {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #timeouts: Alarm;
@@ -21,7 +21,7 @@ export class CancelledWork {
    * The cancelled deliveries, each with the timeout that stops counting it toward the concurrency
    * limit when its lease expires.
    */
-  readonly #all = new Map<Delivery, Sleeper>();
+  readonly #all = new Map<Delivery, AlarmTarget>();
   readonly #byId = new Map<string, Delivery>();
 
   constructor(parts: { readonly shard: Shard; readonly clock: Clock; readonly timeouts: Alarm }) {

@@ -15,19 +15,19 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { EventResults } from "../results/event-results.ts";
-import type { Catalog } from "../topics/catalog.ts";
-import type { Dispatcher } from "./dispatcher.ts";
+import type { EventResultStore } from "../results/event-results.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
-import { Member } from "../groups/group.ts";
-import type { Delivery, Group, MovedMember, Subscriber } from "../groups/group.ts";
+import { GroupMember } from "../groups/group.ts";
+import type { Delivery, Group, MovedMemberState, Subscriber } from "../groups/group.ts";
 import { checkSeekOffset } from "../groups/groups.ts";
-import type { Groups, SeekTarget } from "../groups/groups.ts";
+import type { GroupRegistry, SeekTarget } from "../groups/groups.ts";
 import { randomName } from "../groups/random-name.ts";
-import type { DeliveryResponses } from "./delivery-responses.ts";
+import type { DeliveryResponseHandler } from "./delivery-responses.ts";
 import { RECONNECT_TIMEOUT_MS } from "./leases.ts";
 import { reclaimDeliveries } from "./returning-member.ts";
-import type { DeliverySettler } from "./settler.ts";
+import type { DeliveryOutcomeWriter } from "./settler.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import { topicMovedError } from "../topics/topic.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -53,7 +53,7 @@ export interface SubscribeRequest {
   readonly credits: number | undefined;
   readonly subscriptionId: string | undefined;
   readonly batchSize: number | undefined;
-  /** The number of concurrent handlers. See `MemberOptions`. */
+  /** The number of concurrent handlers. See `GroupMemberOptions`. */
   readonly handlers: number | undefined;
   /**
    * The ids of the deliveries that the consumer's handlers still have from an earlier connection,
@@ -61,10 +61,10 @@ export interface SubscribeRequest {
    */
   readonly heldIds: readonly string[] | undefined;
   /** The member's previous state, if it resubscribes because its topic moved to this shard. */
-  readonly moved?: MovedMember | undefined;
+  readonly moved?: MovedMemberState | undefined;
   /** The ephemeral group to use in a divided topic, where it must be the same on all shards. */
   readonly privateGroup?: Pick<Group, "name" | "id"> | undefined;
-  /** `MemberOptions` describes `takesByPriority` and `isBrief`. */
+  /** `GroupMemberOptions` describes `takesByPriority` and `isBrief`. */
   readonly takesByPriority?: boolean;
   readonly isBrief?: boolean;
 }
@@ -78,15 +78,15 @@ export type SubscriptionEnding =
    */
   | { readonly kind: "gone"; readonly error: string; readonly brokeOn?: Delivery };
 
-export interface ConsumersOptions {
+export interface ConsumerManagerOptions {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly catalog: Catalog;
-  readonly groups: Groups;
-  readonly dispatcher: Dispatcher;
-  readonly settler: DeliverySettler;
-  readonly responses: DeliveryResponses;
-  readonly results: EventResults;
+  readonly catalog: TopicCatalog;
+  readonly groups: GroupRegistry;
+  readonly dispatcher: DeliveryDispatcher;
+  readonly settler: DeliveryOutcomeWriter;
+  readonly responses: DeliveryResponseHandler;
+  readonly results: EventResultStore;
   /** The maximum credits of a subscription. */
   readonly creditsMax: number;
   readonly random: Random;
@@ -94,7 +94,7 @@ export interface ConsumersOptions {
   readonly onGroupRemoved: () => void;
 }
 
-export class Consumers {
+export class ConsumerManager {
   /**
    * Called when a group's subscriptions have ended, so that built-in consumers (webhooks) can
    * react.
@@ -110,15 +110,15 @@ export class Consumers {
     // sharding layer installs its own `claim` function.
     return topic.isWhole ? undefined : this.#claimLater(topic);
   };
-  readonly #options: ConsumersOptions;
-  readonly #dispatcher: Dispatcher;
-  readonly #settler: DeliverySettler;
+  readonly #options: ConsumerManagerOptions;
+  readonly #dispatcher: DeliveryDispatcher;
+  readonly #settler: DeliveryOutcomeWriter;
   /** Ephemeral groups whose subscription ended, and that are to be removed. */
   readonly #endedGroups = new Set<Group>();
   /** The maximum credits of a subscription. A change affects only new subscriptions. */
   creditsMax: number;
 
-  constructor(options: ConsumersOptions) {
+  constructor(options: ConsumerManagerOptions) {
     this.#options = options;
     this.creditsMax = options.creditsMax;
     this.#dispatcher = options.dispatcher;
@@ -126,7 +126,7 @@ export class Consumers {
   }
 
   /** Opens a subscription; resolves when its group and positions are durable. */
-  async subscribe(request: SubscribeRequest, subscriber: Subscriber): Promise<Member> {
+  async subscribe(request: SubscribeRequest, subscriber: Subscriber): Promise<GroupMember> {
     const { shard, catalog, random } = this.#options;
     const topic = subscriber.moved === undefined ? catalog.find(request.topic) : undefined;
     const coming = topic && this.claim(topic, request.group);
@@ -162,7 +162,7 @@ export class Consumers {
   }
 
   /** Ends a subscription. */
-  async leave(member: Member, ending: SubscriptionEnding): Promise<void> {
+  async leave(member: GroupMember, ending: SubscriptionEnding): Promise<void> {
     const { group } = member;
     if (group.members.get(member.id) !== member) return;
     this.#settler.flush();
@@ -184,14 +184,14 @@ export class Consumers {
   }
 
   /** Lets the member hold this many events, regardless of its measured speed. */
-  allow(member: Member, credits: number): void {
+  allow(member: GroupMember, credits: number): void {
     member.pace.allow(credits);
     member.updateAvailability();
     this.#dispatcher.requestPump(member.group);
   }
 
   /** Resumes deliveries to a member whose socket accepts data again. */
-  resume(member: Member): void {
+  resume(member: GroupMember): void {
     member.isBlocked = false;
     this.#dispatcher.requestPump(member.group);
   }
@@ -346,7 +346,7 @@ export class Consumers {
     group: Group,
     request: SubscribeRequest & { readonly id: string },
     subscriber: Subscriber,
-  ): Member {
+  ): GroupMember {
     this.#checkExists(group);
     const namesake = group.members.get(request.id);
     const dispatcher = this.#dispatcher;
@@ -363,7 +363,7 @@ export class Consumers {
     const { creditsMax } = this;
     const { clock } = this.#options;
     const credits = request.credits ?? (group.ephemeral ? PRIVATE_CREDITS : undefined);
-    const member = new Member({
+    const member = new GroupMember({
       id: request.id,
       group,
       partition,
@@ -393,7 +393,7 @@ export class Consumers {
     return member;
   }
 
-  #remove(member: Member, ending: SubscriptionEnding): void {
+  #remove(member: GroupMember, ending: SubscriptionEnding): void {
     const { group } = member;
     member.leave();
     group.lastRebalanceAt = this.#options.clock.now();

@@ -7,36 +7,36 @@
  * not reached the log is stored now.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Catalog } from "../topics/catalog.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
 import { NO_SEQUENCE } from "../groups/delivery-id.ts";
-import type { Dispatcher } from "./dispatcher.ts";
+import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery } from "../groups/group.ts";
-import type { Groups } from "../groups/groups.ts";
-import type { LeftoverMarks } from "./work-mark-file.ts";
+import type { GroupRegistry } from "../groups/groups.ts";
+import type { LeftoverCrashMarkers } from "./work-mark-file.ts";
 import { groupOfDelivery, takeQueuedEvent } from "./delivery-lookup.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
-import type { DeliverySettler } from "./settler.ts";
-import type { WorkMark } from "../groups/work-mark.ts";
+import type { DeliveryOutcomeWriter } from "./settler.ts";
+import type { CrashMarker } from "../groups/work-mark.ts";
 
 /** The error stored for an attempt that was interrupted by the end of the process. */
 export const processEndedMessage =
   "Process ended while a handler had the event: it exited, crashed or was killed";
 
-export interface CrashRecoveryParts {
-  readonly catalog: Catalog;
-  readonly groups: Groups;
-  readonly dispatcher: Dispatcher;
-  readonly settler: DeliverySettler;
+export interface CrashRecoveryDependencies {
+  readonly catalog: TopicCatalog;
+  readonly groups: GroupRegistry;
+  readonly dispatcher: DeliveryDispatcher;
+  readonly settler: DeliveryOutcomeWriter;
 }
 
 /**
  * Stores the outcomes of the events that the previous process listed in its crash-recovery file.
  * Call this before any event is delivered.
  */
-export function settleAfterCrash(
-  parts: CrashRecoveryParts,
-  left: LeftoverMarks,
+export function recoverDeliveriesAfterCrash(
+  parts: CrashRecoveryDependencies,
+  left: LeftoverCrashMarkers,
   view: ReadView,
 ): void {
   const { settler } = parts;
@@ -62,8 +62,8 @@ export function settleAfterCrash(
  * stale.
  */
 function takeMarked(
-  parts: CrashRecoveryParts,
-  mark: WorkMark,
+  parts: CrashRecoveryDependencies,
+  mark: CrashMarker,
   view: ReadView,
 ): Delivery | undefined {
   const group = groupOfDelivery(parts, mark);
@@ -76,7 +76,7 @@ function takeMarked(
 /**
  * Returns whether the crash-recovery record refers to the attempt that the event would make next.
  */
-function isMarkCurrent(view: ReadView, at: GroupPartition, mark: WorkMark): boolean {
+function isMarkCurrent(view: ReadView, at: GroupPartition, mark: CrashMarker): boolean {
   for (const owner of [at.retries, at.parked]) {
     const key = owner.find(mark.offset);
     const row = key === undefined ? undefined : view.get(key);

@@ -6,20 +6,20 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Catalog } from "../topics/catalog.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
 import { NO_SEQUENCE } from "../groups/delivery-id.ts";
 import type { DeliveryIdFields } from "../groups/delivery-id.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, DeliveryContent, Group } from "../groups/group.ts";
-import type { Groups } from "../groups/groups.ts";
+import type { GroupRegistry } from "../groups/groups.ts";
 import { readRetry } from "../groups/retry-queue.ts";
-import type { EventSource } from "../messages/stored-event.ts";
+import type { LocatedEventBytes } from "../messages/stored-event.ts";
 
 const noBytes = new Uint8Array(0);
 
-export interface DeliveryLookupParts {
-  readonly catalog: Catalog;
-  readonly groups: Groups;
+export interface DeliveryLookupDependencies {
+  readonly catalog: TopicCatalog;
+  readonly groups: GroupRegistry;
   /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
   readonly views: { readonly tip: ReadView; readonly durable: ReadView };
@@ -32,7 +32,7 @@ export interface DeliveryLookupParts {
  * group has been deleted or moved by a seek.
  */
 export function groupOfDelivery(
-  { catalog, groups }: Pick<DeliveryLookupParts, "catalog" | "groups">,
+  { catalog, groups }: Pick<DeliveryLookupDependencies, "catalog" | "groups">,
   place: Pick<DeliveryIdFields, "topicId" | "groupId" | "moves">,
 ): Group | undefined {
   const topic = catalog.byId(place.topicId);
@@ -50,7 +50,7 @@ export function groupOfDelivery(
  * without a member if the event is queued, or else the single-event delivery that currently has it.
  */
 export function recoverDelivery(
-  parts: DeliveryLookupParts,
+  parts: DeliveryLookupDependencies,
   group: Group,
   place: DeliveryIdFields,
 ): Delivery | undefined {
@@ -66,7 +66,7 @@ export function recoverDelivery(
  * Takes the event out of the partition's queue, retries or parked events, if it is waiting there.
  */
 export function takeQueuedEvent(
-  { tip, durable }: DeliveryLookupParts["views"],
+  { tip, durable }: DeliveryLookupDependencies["views"],
   at: GroupPartition,
   { sequence, offset }: Pick<DeliveryIdFields, "sequence" | "offset">,
 ): DeliveryContent | undefined {
@@ -90,7 +90,7 @@ export function takeQueuedEvent(
 export function readSentEvent(
   view: ReadView,
   { group, retries }: Pick<Delivery, "group" | "retries">,
-  { partition, offset }: Pick<EventSource, "partition" | "offset">,
+  { partition, offset }: Pick<LocatedEventBytes, "partition" | "offset">,
 ): Uint8Array {
   const retried = retries.find(({ retry }) => retry.offset === offset);
   if (retried !== undefined) {
@@ -109,7 +109,10 @@ export function findOpenDelivery(
 ): Delivery | undefined {
   // Search a delivery's `events`, not its `spans`, which may also cover cancelled events of another
   // partition.
-  const isIt = ({ partition, offset }: Pick<EventSource, "partition" | "offset">): boolean => {
+  const isIt = ({
+    partition,
+    offset,
+  }: Pick<LocatedEventBytes, "partition" | "offset">): boolean => {
     return offset === place.offset && partition === place.partition;
   };
   for (const delivery of open) {

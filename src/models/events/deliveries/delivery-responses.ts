@@ -7,51 +7,52 @@ import type { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { EventResults } from "../results/event-results.ts";
-import type { Catalog } from "../topics/catalog.ts";
-import { ATTEMPT_MAX, topicIdOf } from "../groups/delivery-id.ts";
+import type { EventResultStore } from "../results/event-results.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import { DELIVERY_ID_ATTEMPT_MAX, topicIdOfDeliveryId } from "../groups/delivery-id.ts";
 import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
-import type { Dispatcher } from "./dispatcher.ts";
+import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { Delivery } from "../groups/group.ts";
-import type { Groups } from "../groups/groups.ts";
+import type { GroupRegistry } from "../groups/groups.ts";
 import {
   unknownDeliveryError,
   expiredDeliveryIdError,
   redeliveredError,
 } from "./delivery-errors.ts";
 import { groupOfDelivery, findOpenDelivery, recoverDelivery } from "./delivery-lookup.ts";
-import type { DeliveryLookupParts } from "./delivery-lookup.ts";
-import type { DeliveryOutcome, DeliverySettler } from "./settler.ts";
+import type { DeliveryLookupDependencies } from "./delivery-lookup.ts";
+import type { DeliveryOutcome, DeliveryOutcomeWriter } from "./settler.ts";
 import type { Topic } from "../topics/topic.ts";
 
-export interface DeliveryResponsesParts {
+export interface DeliveryResponseDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly catalog: Catalog;
-  readonly groups: Groups;
-  readonly dispatcher: Dispatcher;
-  readonly settler: DeliverySettler;
-  readonly results: EventResults;
+  readonly catalog: TopicCatalog;
+  readonly groups: GroupRegistry;
+  readonly dispatcher: DeliveryDispatcher;
+  readonly settler: DeliveryOutcomeWriter;
+  readonly results: EventResultStore;
 }
 
-export class DeliveryResponses {
-  readonly #parts: DeliveryResponsesParts;
-  readonly #dispatcher: Dispatcher;
-  readonly #settler: DeliverySettler;
+export class DeliveryResponseHandler {
+  readonly #parts: DeliveryResponseDependencies;
+  readonly #dispatcher: DeliveryDispatcher;
+  readonly #settler: DeliveryOutcomeWriter;
   /** The last error that settleIn() threw, which strictly() rethrows. */
   #refusal: CronosError | undefined;
   /** Whether the callback of a transaction is running. */
   isInTransaction = false;
 
-  constructor(parts: DeliveryResponsesParts) {
+  constructor(parts: DeliveryResponseDependencies) {
     this.#parts = parts;
     this.#dispatcher = parts.dispatcher;
     this.#settler = parts.settler;
   }
 
   /**
-   * Stores the outcome of a delivery, given as an object or by id; see DeliverySettler.settle(). An
-   * id stays valid until its event has an outcome, even if the delivery has timed out.
+   * Stores the outcome of a delivery, given as an object or by id; see
+   * DeliveryOutcomeWriter.settle(). An id stays valid until its event has an outcome, even if the
+   * delivery has timed out.
    */
   settle(delivery: Delivery | string, outcome: DeliveryOutcome): Promise<number> {
     // This call is not allowed inside a transaction's callback. execute() produces the error for
@@ -138,7 +139,7 @@ export class DeliveryResponses {
     const { open } = this.#dispatcher;
     const known = open.find(id);
     if (known !== undefined) return known.group.topic;
-    const topicId = topicIdOf(open.key, id);
+    const topicId = topicIdOfDeliveryId(open.key, id);
     return topicId === undefined ? undefined : this.#parts.catalog.byId(topicId);
   }
 
@@ -235,7 +236,7 @@ export class DeliveryResponses {
     const place = open.decodeId(id);
     const group = place && groupOfDelivery({ catalog, groups }, place);
     if (place === undefined || group === undefined) return undefined;
-    const parts: DeliveryLookupParts = {
+    const parts: DeliveryLookupDependencies = {
       catalog,
       groups,
       open,
@@ -266,5 +267,5 @@ export class DeliveryResponses {
 
 /** Returns whether the attempt number from a delivery id matches the delivery's attempt. */
 function isAttempt(delivery: Delivery, attempt: number): boolean {
-  return Math.min(delivery.attempt, ATTEMPT_MAX) === attempt;
+  return Math.min(delivery.attempt, DELIVERY_ID_ATTEMPT_MAX) === attempt;
 }

@@ -11,22 +11,22 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Alarm } from "../timing/alarm.ts";
-import { CancelledWork } from "./cancelled-work.ts";
+import { CancelledDeliveryTracker } from "./cancelled-work.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { Delivery } from "../groups/group.ts";
 import type {
   DeliveryContent,
   DeliveryHooks,
   Group,
-  Member,
-  TakenRetry,
-  TakenSpan,
+  GroupMember,
+  DequeuedRetry,
+  DequeuedEventRange,
 } from "../groups/group.ts";
-import { KeyOrder } from "../groups/key-order.ts";
+import { KeyOrderIndex } from "../groups/key-order.ts";
 import { GroupLimiter } from "../groups/limiter.ts";
 import type { OpenDeliveries } from "./open-deliveries.ts";
 import { wronglyStartedDeliveries } from "./overtaking.ts";
-import { isPaused, DeliveryPump } from "./pump.ts";
+import { areDeliveriesPaused, DeliveryPump } from "./pump.ts";
 import { readSentEvent } from "./delivery-lookup.ts";
 import { refundStart } from "./start-records.ts";
 
@@ -49,9 +49,9 @@ export interface DispatchListener {
   dropped(delivery: Delivery): void;
 }
 
-export class Dispatcher {
+export class DeliveryDispatcher {
   readonly open: OpenDeliveries;
-  readonly cancelledWork: CancelledWork;
+  readonly cancelledWork: CancelledDeliveryTracker;
   readonly #shard: Shard;
   readonly #clock: Clock;
   /**
@@ -76,7 +76,7 @@ export class Dispatcher {
     this.#timeouts = options.timeouts;
     this.#listener = options.listener;
     this.open = options.open;
-    this.cancelledWork = new CancelledWork(options);
+    this.cancelledWork = new CancelledDeliveryTracker(options);
     this.#pump = new DeliveryPump(options, this);
     this.#hooks = {
       nameOf: (delivery) => this.open.assignId(delivery),
@@ -111,7 +111,7 @@ export class Dispatcher {
   }
 
   /** Records how many of the member's handlers are still busy with revoked events. */
-  occupy(member: Member, occupied: number): void {
+  occupy(member: GroupMember, occupied: number): void {
     if (member.handlers === undefined || occupied === member.occupied) return;
     member.occupied = occupied;
     this.buffer(member);
@@ -121,14 +121,14 @@ export class Dispatcher {
   }
 
   /** Marks started deliveries as buffered again if the member has too few handlers to run them. */
-  buffer(member: Member): void {
+  buffer(member: GroupMember): void {
     const { handlers = Infinity, occupied } = member;
     const inWork = Array.from(member.deliveries).filter(({ startedAt }) => startedAt !== undefined);
     this.#stop(member, inWork.slice(Math.max(0, handlers - occupied)));
   }
 
   /** Undoes start() for these deliveries, and puts them at the front of the member's buffer. */
-  #stop(member: Member, deliveries: readonly Delivery[]): void {
+  #stop(member: GroupMember, deliveries: readonly Delivery[]): void {
     for (const delivery of deliveries) {
       delivery.startedAt = undefined;
       member.inProgress--;
@@ -180,7 +180,7 @@ export class Dispatcher {
   }
 
   /** Assigns the delivery to the member, whichever member had it before. */
-  transfer(delivery: Delivery, member: Member): void {
+  transfer(delivery: Delivery, member: GroupMember): void {
     const { events, member: before } = delivery;
     if (before === undefined) this.#inFlightEvents += events.length;
     else {
@@ -233,7 +233,7 @@ export class Dispatcher {
   /**
    * Marks the deliveries in `heldIds` as started and requeues the rest, before the member leaves.
    */
-  keepOnly(member: Member, heldIds: ReadonlySet<string>): void {
+  keepOnly(member: GroupMember, heldIds: ReadonlySet<string>): void {
     for (const delivery of Array.from(member.deliveries)) {
       if (heldIds.has(delivery.deliveryId)) this.start(delivery);
       else if (!delivery.isSettling) this.giveBack(delivery);
@@ -241,7 +241,7 @@ export class Dispatcher {
   }
 
   /** Requeues the deliveries that a departed member had only buffered. */
-  memberLeft(member: Member): void {
+  memberLeft(member: GroupMember): void {
     this.#timeouts.cancel(member.hangSuspicion);
     for (const delivery of Array.from(member.deliveries)) {
       if (delivery.startedAt === undefined && !delivery.isSettling) this.giveBack(delivery);
@@ -252,7 +252,7 @@ export class Dispatcher {
    * Revokes those buffered events of a stuck member that other members can take. The rest stay,
    * because they would only be sent to the same member again.
    */
-  relieveStuckMember(member: Member): void {
+  relieveStuckMember(member: GroupMember): void {
     const others = member.waiting.filter(({ spans, retries }) => {
       return [...spans, ...retries].every(({ at }) => member.group.isServed(at));
     });
@@ -261,7 +261,7 @@ export class Dispatcher {
 
   /** Stops or restarts deliveries after the group or its topic was paused or resumed. */
   applyPauseState(group: Group): void {
-    if (isPaused(group)) this.#recallBuffered(group);
+    if (areDeliveriesPaused(group)) this.#recallBuffered(group);
     else this.requestPump(group);
   }
 
@@ -274,7 +274,7 @@ export class Dispatcher {
   }
 
   /** Revokes the given deliveries from the member's buffer and requeues their events. */
-  takeBack(member: Member, deliveries: readonly Delivery[], reason: string): void {
+  takeBack(member: GroupMember, deliveries: readonly Delivery[], reason: string): void {
     for (const delivery of deliveries.toReversed()) {
       this.giveBack(delivery);
       member.subscriber.revoked?.(delivery, reason);
@@ -285,7 +285,7 @@ export class Dispatcher {
   /**
    * Requeues deliveries that never reached the consumer, and blocks the member until it resumes.
    */
-  requeueUnsent(member: Member, ids: readonly string[]): void {
+  requeueUnsent(member: GroupMember, ids: readonly string[]): void {
     const unseen = ids.flatMap((id) => this.open.find(id) ?? []);
     member.isBlocked = true;
     const own = unseen.filter((each) => each.member === member && !each.isSettling);
@@ -354,8 +354,8 @@ export class Dispatcher {
       at,
       retry: at.pickRow(view, retry.offset),
     }));
-    delivery.spans = again.filter((taken): taken is TakenSpan => taken.span !== undefined);
-    delivery.retries = retried.filter((taken): taken is TakenRetry => taken.retry !== undefined);
+    delivery.spans = again.filter((taken): taken is DequeuedEventRange => taken.span !== undefined);
+    delivery.retries = retried.filter((taken): taken is DequeuedRetry => taken.retry !== undefined);
     return delivery.spans.length + delivery.retries.length === 1;
   }
 
@@ -401,12 +401,12 @@ export class Dispatcher {
     delivery.keys = limiter && delivery.events.map(({ bytes }) => limiter.adopt(bytes));
   }
 
-  #orderOf(group: Group): KeyOrder | undefined {
+  #orderOf(group: Group): KeyOrderIndex | undefined {
     const { limiter, limits, order, topic, id: groupId } = group;
     if (limiter === undefined || limits.perKey?.ordered !== true) return undefined;
     if (order !== undefined) return order;
     const onWork = (): void => this.requestPump(group);
-    return new KeyOrder({ topicId: topic.id, groupId, shard: this.#shard, limiter, onWork });
+    return new KeyOrderIndex({ topicId: topic.id, groupId, shard: this.#shard, limiter, onWork });
   }
 
   #newLimiter(group: Group): GroupLimiter {
@@ -432,7 +432,7 @@ export class Dispatcher {
   }
 
   /** Creates a delivery and charges it to the member's credits. send() passes it to the member. */
-  assign(member: Member, content: DeliveryContent): Delivery {
+  assign(member: GroupMember, content: DeliveryContent): Delivery {
     const delivery = new Delivery({ group: member.group, member }, content, this.#hooks);
     const { events } = delivery;
     delivery.sentAt = this.#clock.monotonic();
@@ -443,7 +443,7 @@ export class Dispatcher {
     return delivery;
   }
 
-  send(delivery: Delivery, member: Member): void {
+  send(delivery: Delivery, member: GroupMember): void {
     const { events } = delivery;
     if (events.length === 0) {
       this.#listener.done(delivery);
@@ -469,13 +469,13 @@ export class Dispatcher {
   }
 
   /** Makes a private subscriber watch-only if it has never responded to a delivery. */
-  #makeWatchOnly(member: Member): void {
+  #makeWatchOnly(member: GroupMember): void {
     if (!member.group.ephemeral || member.hasAnswered) return;
     member.isWatching = true;
     for (const delivery of member.deliveries) this.#listener.done(delivery);
   }
 
-  #markResponsive(member: Member): void {
+  #markResponsive(member: GroupMember): void {
     member.respondedAt = this.#clock.monotonic();
     if (!member.isStuck) return;
     member.isStuck = false;
@@ -486,7 +486,7 @@ export class Dispatcher {
   }
 
   /** Marks the next buffered deliveries as started, one for each free handler. */
-  #startNext(member: Member): void {
+  #startNext(member: GroupMember): void {
     const { buffered, handlers = 0, group } = member;
     // Start nothing for a member that has left, because its buffered deliveries go back to the
     // queue.
@@ -525,7 +525,7 @@ export class Dispatcher {
    * Suspects for a while that the member's handler hangs, so that its buffered events do not time
    * out too. The period doubles each time that the member stays silent.
    */
-  #suspectHang(member: Member): void {
+  #suspectHang(member: GroupMember): void {
     const { hangSuspicion: doubt, group } = member;
     if (doubt.isActive) return;
     const ms = doubt.begin(group.topic.settings.ackTimeoutMs, () => this.#startNext(member));

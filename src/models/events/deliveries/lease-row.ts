@@ -9,7 +9,7 @@
 import type { Transaction } from "../../../shard/transaction.ts";
 import { NO_SEQUENCE } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
-import { jsonValue, leaseKey, leasesPrefix, readJson } from "../topics/rows.ts";
+import { encodeJsonRowValue, leaseKey, leasesPrefix, decodeJsonRowValue } from "../topics/rows.ts";
 
 const SEQUENCE_BYTES = 6;
 const SENT = 1;
@@ -48,7 +48,10 @@ export function putLease(
 export function readLease(value: Uint8Array): Lease {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
   if (bytes[SEQUENCE_BYTES] === CANCELLED) {
-    return { kind: "cancelled", ...readJson<CancelledLease>(bytes.subarray(SEQUENCE_BYTES + 1)) };
+    return {
+      kind: "cancelled",
+      ...decodeJsonRowValue<CancelledLease>(bytes.subarray(SEQUENCE_BYTES + 1)),
+    };
   }
   const kind = bytes[SEQUENCE_BYTES] === SENT ? "sent" : "in work";
   return { kind, sequence: bytes.readUIntLE(0, SEQUENCE_BYTES) };
@@ -58,5 +61,5 @@ function detailsOf(delivery: Delivery, kind: Lease["kind"]): readonly Uint8Array
   if (kind === "in work") return [];
   if (kind === "sent") return [Uint8Array.of(SENT)];
   const cancelled: CancelledLease = { id: delivery.deliveryId, key: delivery.keys?.[0] };
-  return [Uint8Array.of(CANCELLED), jsonValue(cancelled)];
+  return [Uint8Array.of(CANCELLED), encodeJsonRowValue(cancelled)];
 }

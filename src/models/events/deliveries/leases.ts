@@ -14,7 +14,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Dispatcher } from "./dispatcher.ts";
+import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import { isSingleEventDelivery, putLease, readLease } from "./lease-row.ts";
 import { takeQueuedEvent } from "./delivery-lookup.ts";
@@ -24,10 +24,10 @@ const LEASE_AFTER_MS = 100;
 /** The time that a disconnected consumer has to reconnect before its events fail. */
 export const RECONNECT_TIMEOUT_MS = 10_000;
 
-export class Leases {
+export class LeaseStore {
   readonly #shard: Shard;
   readonly #clock: Clock;
-  readonly #dispatcher: Dispatcher;
+  readonly #dispatcher: DeliveryDispatcher;
   /** The started deliveries that have no lease yet, oldest first. */
   #unleased: Delivery[] = [];
   #timer: Timer | undefined;
@@ -35,7 +35,7 @@ export class Leases {
   constructor(options: {
     readonly shard: Shard;
     readonly clock: Clock;
-    readonly dispatcher: Dispatcher;
+    readonly dispatcher: DeliveryDispatcher;
   }) {
     this.#shard = options.shard;
     this.#clock = options.clock;

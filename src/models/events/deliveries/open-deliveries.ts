@@ -6,7 +6,7 @@ import type { Random } from "../../../ports/random.ts";
 import {
   decodeDeliveryId,
   BATCH_ID_RANDOM_BYTES,
-  encodeBatchId,
+  encodeBatchDeliveryId,
   encodeDeliveryId,
   NO_SEQUENCE,
 } from "../groups/delivery-id.ts";
@@ -85,7 +85,7 @@ export class OpenDeliveries {
     const sequences = spans.reduce((count, { span }) => count + span.count, retries.length);
     if (event === undefined || at === undefined || sequences > 1) {
       const origin = { topicId: group.topic.id, partition: at?.partition.number ?? 0 };
-      return encodeBatchId(this.key, origin, this.#random.bytes(BATCH_ID_RANDOM_BYTES));
+      return encodeBatchDeliveryId(this.key, origin, this.#random.bytes(BATCH_ID_RANDOM_BYTES));
     }
     this.#serial = (this.#serial + 1) & 0xffff;
     return encodeDeliveryId(this.key, {

@@ -12,13 +12,13 @@
  * acknowledgement that freed the handler.
  */
 import type { GroupPartition } from "../groups/group-partition.ts";
-import type { Delivery, Group, Member } from "../groups/group.ts";
+import type { Delivery, Group, GroupMember } from "../groups/group.ts";
 
 /**
  * How many urgent events a member may receive beyond its prefetch limit, and from which partitions.
  */
 export interface UrgentCapacity {
-  readonly member: Member;
+  readonly member: GroupMember;
   readonly partitions: readonly GroupPartition[];
   events: number;
 }
@@ -35,7 +35,7 @@ export function allowsOvertaking(group: Group): boolean {
  * Returns the prefetched deliveries of an in-process member that are less urgent than a queued
  * event.
  */
-export function overtakenDeliveries(member: Member, now: number): readonly Delivery[] {
+export function overtakenDeliveries(member: GroupMember, now: number): readonly Delivery[] {
   if (member.handlers !== undefined || member.isBrief) return [];
   const priority = urgentPriority(member, now);
   if (priority === undefined) return [];
@@ -57,7 +57,10 @@ export function urgentCapacities(group: Group, now: number): UrgentCapacity[] {
 /**
  * Returns the deliveries that were assumed to be started, although the free handler took `urgent`.
  */
-export function wronglyStartedDeliveries(member: Member, urgent: Delivery): readonly Delivery[] {
+export function wronglyStartedDeliveries(
+  member: GroupMember,
+  urgent: Delivery,
+): readonly Delivery[] {
   const inWork = Array.from(member.deliveries).filter(({ startedAt, isSettling }) => {
     return startedAt !== undefined && !isSettling;
   });
@@ -67,7 +70,7 @@ export function wronglyStartedDeliveries(member: Member, urgent: Delivery): read
   return assumed.slice(-surplus);
 }
 
-function urgentCapacityOf(member: Member, now: number): UrgentCapacity | undefined {
+function urgentCapacityOf(member: GroupMember, now: number): UrgentCapacity | undefined {
   // Never exceed credits that a consumer requested explicitly, because it relies on that limit.
   if (!member.takesByPriority || !member.isPaced) return undefined;
   if (member.isStuck || member.isBlocked || member.buffered.size === 0) return undefined;
@@ -86,7 +89,7 @@ function urgentCapacityOf(member: Member, now: number): UrgentCapacity | undefin
 }
 
 /** Returns the highest priority of the queued events, if the member may hold less urgent events. */
-function urgentPriority(member: Member, now: number): number | undefined {
+function urgentPriority(member: GroupMember, now: number): number | undefined {
   for (const at of member.partitions) {
     const { priority } = at.partition;
     if (priority <= member.lowestPriority) return undefined;
@@ -99,7 +102,7 @@ function urgentPriority(member: Member, now: number): number | undefined {
  * Recomputes `lowestPriority`, so that the member's deliveries are not searched again while they
  * all have the same priority.
  */
-function correctLowest(member: Member): void {
+function correctLowest(member: GroupMember): void {
   member.lowestPriority = Number.POSITIVE_INFINITY;
   for (const { priority } of member.deliveries) {
     member.lowestPriority = Math.min(member.lowestPriority, priority);

@@ -7,17 +7,17 @@
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { DeliveryDraft } from "../groups/draft.ts";
+import { DeliveryBatchBuilder } from "../groups/draft.ts";
 import type { DeliverySelection } from "../groups/draft.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
-import type { Delivery, DeliveryContent, Group, Member } from "../groups/group.ts";
-import { OrderedDeliveryDraft } from "../groups/ordered-draft.ts";
-import type { OrderedDraftSources } from "../groups/ordered-draft.ts";
+import type { Delivery, DeliveryContent, Group, GroupMember } from "../groups/group.ts";
+import { OrderedDeliveryBuilder } from "../groups/ordered-draft.ts";
+import type { OrderedDeliveryBuilderOptions } from "../groups/ordered-draft.ts";
 import { parkEvents } from "../groups/park.ts";
 import type { Alarm } from "../timing/alarm.ts";
-import { Balancer } from "./balancer.ts";
+import { DeliveryBalancer } from "./balancer.ts";
 import { allowsOvertaking, overtakenDeliveries, urgentCapacities } from "./overtaking.ts";
-import { holdUntilStartStored, storeDeliveryStarts } from "./start-records.ts";
+import { deferSendUntilStartStored, storeDeliveryStarts } from "./start-records.ts";
 import type { DeliverySender } from "./start-records.ts";
 
 /**
@@ -32,12 +32,12 @@ const FIRING_WAIT_MS = 10;
 
 /** The methods of `Dispatcher` that the pump uses. */
 export interface PumpDispatcher extends DeliverySender {
-  assign(member: Member, content: DeliveryContent): Delivery;
-  takeBack(member: Member, deliveries: readonly Delivery[], reason: string): void;
+  assign(member: GroupMember, content: DeliveryContent): Delivery;
+  takeBack(member: GroupMember, deliveries: readonly Delivery[], reason: string): void;
   requestPump(group: Group): void;
 }
 
-export interface DeliveryPumpParts {
+export interface DeliveryPumpDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   /** The wall-clock alarm that wakes a group when a retry is due. */
@@ -49,15 +49,15 @@ export class DeliveryPump {
   readonly #clock: Clock;
   readonly #alarm: Alarm;
   readonly #deliveries: PumpDispatcher;
-  readonly #balancer: Balancer;
+  readonly #balancer: DeliveryBalancer;
   #closed = false;
 
-  constructor({ shard, clock, alarm }: DeliveryPumpParts, deliveries: PumpDispatcher) {
+  constructor({ shard, clock, alarm }: DeliveryPumpDependencies, deliveries: PumpDispatcher) {
     this.#shard = shard;
     this.#clock = clock;
     this.#alarm = alarm;
     this.#deliveries = deliveries;
-    this.#balancer = new Balancer(clock, deliveries);
+    this.#balancer = new DeliveryBalancer(clock, deliveries);
   }
 
   close(): void {
@@ -77,7 +77,7 @@ export class DeliveryPump {
   }
 
   #run(group: Group): void {
-    if (isPaused(group) || group.heldBack.length > 0 || group.isWriteFailing) return;
+    if (areDeliveriesPaused(group) || group.heldBack.length > 0 || group.isWriteFailing) return;
     if (!this.#shard.isCurrent) return this.#retryLater(group);
     const now = this.#clock.now();
     const mayOvertake = allowsOvertaking(group);
@@ -156,9 +156,9 @@ export class DeliveryPump {
     this.request(group);
   }
 
-  #handOut(member: Member, draft: DeliverySelection): void {
+  #handOut(member: GroupMember, draft: DeliverySelection): void {
     const delivery = this.#deliveries.assign(member, draft);
-    if (!holdUntilStartStored(delivery, member)) this.#deliveries.send(delivery, member);
+    if (!deferSendUntilStartStored(delivery, member)) this.#deliveries.send(delivery, member);
   }
 
   /**
@@ -166,7 +166,7 @@ export class DeliveryPump {
    * its limit.
    */
   #compose(
-    member: Member,
+    member: GroupMember,
     partitions: readonly GroupPartition[],
     at: { readonly now: number; readonly room: number },
   ): DeliverySelection {
@@ -175,7 +175,7 @@ export class DeliveryPump {
     const { order } = group;
     if (order !== undefined) return this.#composeOrdered(group, { order, own: partitions, now });
     distributeReadyKeys(group);
-    const draft = new DeliveryDraft(
+    const draft = new DeliveryBatchBuilder(
       this.#shard,
       Math.min(member.pace.batch, room),
       member.group.limiter,
@@ -198,7 +198,7 @@ export class DeliveryPump {
    * Adds events from the partitions to the delivery being built: retries and parked events first,
    * then by due time.
    */
-  #fill(draft: DeliveryDraft, places: readonly GroupPartition[], now: number): void {
+  #fill(draft: DeliveryBatchBuilder, places: readonly GroupPartition[], now: number): void {
     for (const place of places) {
       this.#readRetries(place, now);
       draft.addRetry(place);
@@ -211,14 +211,14 @@ export class DeliveryPump {
 
   #composeOrdered(
     group: Group,
-    sources: Omit<OrderedDraftSources, "shard" | "all">,
+    sources: Omit<OrderedDeliveryBuilderOptions, "shard" | "all">,
   ): DeliverySelection {
     const all = Array.from(group.partitions.values());
     for (const place of all) {
       this.#readRetries(place, sources.now);
       place.fill(this.#shard.durable);
     }
-    const draft = new OrderedDeliveryDraft({ shard: this.#shard, all, ...sources });
+    const draft = new OrderedDeliveryBuilder({ shard: this.#shard, all, ...sources });
     draft.fill();
     const { awaited } = draft;
     if (awaited?.isBehind === true) this.request(group);
@@ -271,6 +271,6 @@ function distributeReadyKeys({ limiter, partitions }: Group): void {
   limiter.ready.clear();
 }
 
-export function isPaused(group: Group): boolean {
+export function areDeliveriesPaused(group: Group): boolean {
   return group.isPaused || group.topic.isPaused || group.topic.isLeaving;
 }

@@ -1,9 +1,9 @@
 /** Lets a consumer that resubscribes with the same subscription id keep its events in progress. */
-import type { Delivery, Member } from "../groups/group.ts";
-import type { Dispatcher } from "./dispatcher.ts";
+import type { Delivery, GroupMember } from "../groups/group.ts";
+import type { DeliveryDispatcher } from "./dispatcher.ts";
 
 interface Parts {
-  readonly dispatcher: Dispatcher;
+  readonly dispatcher: DeliveryDispatcher;
   /** Takes the event of a delivery id out of the queue, or finds the delivery that has it now. */
   readonly recall: (id: string) => Delivery | undefined;
 }
@@ -12,7 +12,7 @@ interface Parts {
  * Reassigns the deliveries in `heldIds` to a reconnected member, and requeues its other deliveries.
  */
 export function reclaimDeliveries(
-  member: Member,
+  member: GroupMember,
   heldIds: readonly string[],
   { dispatcher, recall }: Parts,
 ): void {

@@ -6,17 +6,20 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
-import type { DeliveryResponses, DeliveryResponsesParts } from "./delivery-responses.ts";
+import type {
+  DeliveryResponseHandler,
+  DeliveryResponseDependencies,
+} from "./delivery-responses.ts";
 import { RECONNECT_TIMEOUT_MS } from "./leases.ts";
 import { groupOfDelivery, findOpenDelivery, recoverDelivery } from "./delivery-lookup.ts";
-import type { DeliveryLookupParts } from "./delivery-lookup.ts";
+import type { DeliveryLookupDependencies } from "./delivery-lookup.ts";
 import type { DeliveryOutcome } from "./settler.ts";
 
 interface Model extends Pick<
-  DeliveryResponsesParts,
+  DeliveryResponseDependencies,
   "catalog" | "groups" | "dispatcher" | "results"
 > {
-  readonly responses: DeliveryResponses;
+  readonly responses: DeliveryResponseHandler;
 }
 
 /**
@@ -25,7 +28,7 @@ interface Model extends Pick<
  */
 export function settleCommittedDelivery(
   tx: Transaction,
-  { model, views }: { readonly model: Model; readonly views: DeliveryLookupParts["views"] },
+  { model, views }: { readonly model: Model; readonly views: DeliveryLookupDependencies["views"] },
   { deliveryId, outcome }: { readonly deliveryId: string; readonly outcome: DeliveryOutcome },
 ): void {
   const { catalog, groups, dispatcher, responses, results } = model;

@@ -10,18 +10,18 @@ import type { Random } from "../../../ports/random.ts";
 import { recordingSpan } from "../../../ports/tracing.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { backoffOf, retryPolicyOfEvent } from "../messages/retry-policy.ts";
-import type { EventResults } from "../results/event-results.ts";
+import { computeBackoffMs, retryPolicyOfEvent } from "../messages/retry-policy.ts";
+import type { EventResultStore } from "../results/event-results.ts";
 import type { Alarm } from "../timing/alarm.ts";
-import type { Dispatcher } from "./dispatcher.ts";
+import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { encodePosition } from "../topics/position.ts";
 import { readRetry } from "../groups/retry-queue.ts";
 import { encodeFailedEvent, STACK_BYTES_MAX } from "../groups/retry.ts";
-import { ratesPrefix } from "../topics/rows.ts";
-import type { GroupSpan } from "../groups/span-list.ts";
+import { rateWindowsPrefix } from "../topics/rows.ts";
+import type { GroupEventRange } from "../groups/span-list.ts";
 import { putDeadLetter } from "../groups/dead-index.ts";
 import { recordFinishTime } from "../dedup/finish-times.ts";
 import type { EventHistory } from "../history/event-history.ts";
@@ -78,7 +78,7 @@ interface Pending extends Settlement {
 }
 
 /** Receives the number of events with each outcome, for the metrics. */
-export interface SettleListener {
+export interface DeliveryOutcomeListener {
   acknowledged(events: number): void;
   failed(events: number): void;
   died(events: number): void;
@@ -94,14 +94,14 @@ interface Failure {
   readonly event: Uint8Array;
 }
 
-export class DeliverySettler {
+export class DeliveryOutcomeWriter {
   readonly #shard: Shard;
   readonly #clock: Clock;
-  readonly #dispatcher: Dispatcher;
+  readonly #dispatcher: DeliveryDispatcher;
   readonly #alarm: Alarm;
-  readonly #listener: SettleListener;
+  readonly #listener: DeliveryOutcomeListener;
   readonly #history: EventHistory;
-  readonly #results: EventResults;
+  readonly #results: EventResultStore;
   readonly #random: Random;
   readonly #onSettled: () => void;
   #pending: Pending[] = [];
@@ -110,11 +110,11 @@ export class DeliverySettler {
   constructor(options: {
     readonly shard: Shard;
     readonly clock: Clock;
-    readonly dispatcher: Dispatcher;
+    readonly dispatcher: DeliveryDispatcher;
     readonly alarm: Alarm;
-    readonly listener: SettleListener;
+    readonly listener: DeliveryOutcomeListener;
     readonly history: EventHistory;
-    readonly results: EventResults;
+    readonly results: EventResultStore;
     readonly random: Random;
     /** Called after outcomes were stored, which may have advanced group positions. */
     readonly onSettled: () => void;
@@ -137,7 +137,7 @@ export class DeliverySettler {
    */
   settle(delivery: Delivery, outcome: DeliveryOutcome): Promise<number> {
     if (!delivery.isOpen || delivery.isSettling) return Promise.reject(notOpenError());
-    const invalid = outcomeError(delivery, outcome);
+    const invalid = findOutcomeError(delivery, outcome);
     // A delivery with no member and no start was taken out of the queue for a late response.
     const isRecalled = delivery.member === undefined && delivery.startedAt === undefined;
     if (invalid !== undefined) {
@@ -164,7 +164,7 @@ export class DeliverySettler {
    */
   settleIn(tx: Transaction, delivery: Delivery, outcome: DeliveryOutcome): void {
     if (!delivery.isOpen || delivery.isSettling) throw notOpenError();
-    const invalid = outcomeError(delivery, outcome);
+    const invalid = findOutcomeError(delivery, outcome);
     if (invalid !== undefined) throw invalid;
     delivery.isSettling = delivery.isSettledInTransaction = true;
     delivery.isAcknowledged = outcome.ok;
@@ -172,8 +172,8 @@ export class DeliverySettler {
     const touched = new Set<GroupPartition>();
     this.#store(tx, [{ delivery, outcome }], touched);
     tx.onApplied(() => {
-      // Copy the delivery's event ranges, because SpanList.advance() merges neighbouring ranges in
-      // place.
+      // Copy the delivery's event ranges, because EventRangeList.advance() merges neighbouring
+      // ranges in place.
       delivery.spans = delivery.spans.map(({ at, span }) => ({ at, span: { ...span } }));
       for (const at of touched) at.advance();
       this.#dispatcher.extend(delivery, Number.POSITIVE_INFINITY);
@@ -247,7 +247,7 @@ export class DeliverySettler {
       tx.useReserve(at.key.length + position.length + LIMIT_BYTES);
     }
     for (const { group } of new Set(batch.map(({ delivery }) => delivery))) {
-      group.limiter?.store(tx, ratesPrefix(group.topic.id, group.id));
+      group.limiter?.store(tx, rateWindowsPrefix(group.topic.id, group.id));
     }
   }
 
@@ -312,7 +312,12 @@ export class DeliverySettler {
 
   #failSpan(
     tx: Transaction,
-    failed: { at: GroupPartition; span: GroupSpan; delivery: Delivery; outcome: FailureOutcome },
+    failed: {
+      at: GroupPartition;
+      span: GroupEventRange;
+      delivery: Delivery;
+      outcome: FailureOutcome;
+    },
   ): void {
     const { at, span, delivery, outcome } = failed;
     const { isSettledInTransaction: isStored } = delivery;
@@ -355,7 +360,7 @@ export class DeliverySettler {
     }
     const policy = { ...topic.jobs.retry, ...own };
     const defaultMs = topic.settings.retryBackoffMs;
-    const { delayMs = backoffOf(policy, { failures, defaultMs }, this.#random) } = outcome;
+    const { delayMs = computeBackoffMs(policy, { failures, defaultMs }, this.#random) } = outcome;
     // Use the wall clock, because shard time may be ahead of it after a clock step.
     const retryAt = this.#clock.now() + Math.floor(delayMs * backoffFactor);
     const postponed = outcome.postponesKey ? group.limiter?.keyOf(failure.event) : undefined;
@@ -405,7 +410,7 @@ function freesSpace({ outcome }: Settlement): boolean {
 }
 
 /** Returns an error if the outcome is invalid for this delivery, and undefined otherwise. */
-export function outcomeError(
+export function findOutcomeError(
   delivery: Delivery,
   outcome: DeliveryOutcome,
 ): CronosError | undefined {

@@ -13,13 +13,13 @@
  */
 import type { Shard } from "../../../shard/shard.ts";
 import { limitsPerKey } from "../groups/group-limits.ts";
-import type { Delivery, Group, Member } from "../groups/group.ts";
-import { ratesPrefix } from "../topics/rows.ts";
+import type { Delivery, Group, GroupMember } from "../groups/group.ts";
+import { rateWindowsPrefix } from "../topics/rows.ts";
 import { isSingleEventDelivery, putLease } from "./lease-row.ts";
 
 /** The methods of `Dispatcher` that storeDeliveryStarts() uses. */
 export interface DeliverySender {
-  send(delivery: Delivery, member: Member): void;
+  send(delivery: Delivery, member: GroupMember): void;
   start(delivery: Delivery): void;
   giveBack(delivery: Delivery): void;
 }
@@ -28,7 +28,7 @@ export interface DeliverySender {
  * Holds the delivery back for storeDeliveryStarts() if its start must be stored first. Returns
  * false if the delivery can be sent immediately.
  */
-export function holdUntilStartStored(delivery: Delivery, member: Member): boolean {
+export function deferSendUntilStartStored(delivery: Delivery, member: GroupMember): boolean {
   const { group, events } = delivery;
   if (group.limiter === undefined || events.length === 0) return false;
   // An ordered group always waits for the write, which also makes the outcome of the key's previous
@@ -56,7 +56,7 @@ export async function storeDeliveryStarts(
       // Use the disk reserve: deliveries must continue on a full disk, because finishing events is
       // what frees space.
       tx.useReserve();
-      group.limiter?.store(tx, ratesPrefix(group.topic.id, group.id));
+      group.limiter?.store(tx, rateWindowsPrefix(group.topic.id, group.id));
       for (const each of group.heldBack) if (needsLease(each)) putLease(tx, each, "sent");
     });
     await shard.tipDurable();
@@ -96,7 +96,7 @@ export function storeRateRefunds(shard: Shard, groups: Iterable<Group>): void {
     try {
       shard.run((tx) => {
         tx.useReserve();
-        limiter.store(tx, ratesPrefix(topic.id, id));
+        limiter.store(tx, rateWindowsPrefix(topic.id, id));
       });
     } catch {
       // Ignore the error: the shard is rejecting writes. Unsent deliveries then still count toward

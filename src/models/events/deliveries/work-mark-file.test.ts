@@ -7,8 +7,8 @@ import { logIndex } from "../../../base/ids.ts";
 import type { FileWriter } from "../../../ports/disk.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import type { Delivery } from "../groups/group.ts";
-import { WorkMarkFile } from "./work-mark-file.ts";
-import { WORK_MARK_BYTES } from "../groups/work-mark.ts";
+import { CrashMarkerFile } from "./work-mark-file.ts";
+import { BYTES_PER_CRASH_MARKER } from "../groups/work-mark.ts";
 
 /** A file in memory that counts writes, and fails them on request. */
 class MarksFile implements FileWriter {
@@ -71,15 +71,15 @@ async function handedOut(t: TestContext, count: number): Promise<readonly Delive
   return deliveries;
 }
 
-/** A stub with the shard members that WorkMarkFile uses. */
+/** A stub with the shard members that CrashMarkerFile uses. */
 class Log {
   tipDurable = (): Promise<void> => Promise.resolve();
   lastIndex = logIndex(10);
   written = 5;
 }
 
-function opened(marks: FileWriter | undefined, shard = new Log()): WorkMarkFile {
-  const inWork = new WorkMarkFile({ shard, clock: new SimulatedClock(), marks });
+function opened(marks: FileWriter | undefined, shard = new Log()): CrashMarkerFile {
+  const inWork = new CrashMarkerFile({ shard, clock: new SimulatedClock(), marks });
   inWork.load().forget();
   return inWork;
 }
@@ -93,7 +93,7 @@ function left(file: MarksFile, lastIndex = 10): readonly [number[], number[]] {
   const shard = new Log();
   shard.lastIndex = logIndex(lastIndex);
   const clock = new SimulatedClock();
-  const { failed, acknowledged } = new WorkMarkFile({ shard, clock, marks: copy }).load();
+  const { failed, acknowledged } = new CrashMarkerFile({ shard, clock, marks: copy }).load();
   const offsets = (marks: typeof failed): number[] => {
     return marks.map(({ offset }) => offset).toSorted((a, b) => a - b);
   };
@@ -203,7 +203,7 @@ test("marks stay until the outcome of their events is durable", async (t) => {
     inWork.dropped(d);
     await waitForIdle();
   }
-  assert.equal(file.bytes.length, 64 + 4 * WORK_MARK_BYTES, "Places are used again");
+  assert.equal(file.bytes.length, 64 + 4 * BYTES_PER_CRASH_MARKER, "Places are used again");
 });
 
 test("the marks of the previous process stay until forget() is called", async (t) => {
@@ -213,7 +213,11 @@ test("the marks of the previous process stay until forget() is called", async (t
   before.started(a);
   before.started(b);
   before.answered(a, "acknowledged");
-  const inWork = new WorkMarkFile({ shard: new Log(), clock: new SimulatedClock(), marks: file });
+  const inWork = new CrashMarkerFile({
+    shard: new Log(),
+    clock: new SimulatedClock(),
+    marks: file,
+  });
   const { failed, acknowledged, forget } = inWork.load();
   assert.deepEqual(
     [failed, acknowledged].map(([mark]) => [mark?.offset, mark?.attempt, mark?.partition]),

@@ -36,12 +36,12 @@ import type { Shard } from "../../../shard/shard.ts";
 import { NO_SEQUENCE } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
 import {
-  WORK_MARK_BYTES,
-  decodeWorkMark,
-  encodeWorkMark,
-  workMarkState,
+  BYTES_PER_CRASH_MARKER,
+  decodeCrashMarker,
+  encodeCrashMarker,
+  crashMarkerState,
 } from "../groups/work-mark.ts";
-import type { ActiveWorkMark, WorkMark } from "../groups/work-mark.ts";
+import type { TrackedCrashMarker, CrashMarker } from "../groups/work-mark.ts";
 
 const HEAD_BYTES = 64;
 /** The file header: the kind of file and its version, padded with zeros. */
@@ -54,15 +54,15 @@ head.write("cronosdb events in work, version 1\n");
 const MARKS_MAX = 65_536;
 /** Up to this many events per tick, each acknowledgement is written immediately. */
 const IMMEDIATE_ACKS_MAX = 16;
-const noMark = Buffer.alloc(WORK_MARK_BYTES);
+const noMark = Buffer.alloc(BYTES_PER_CRASH_MARKER);
 
 /**
  * The crash markers that the previous process left: records of the events that its handlers had
  * started or finished.
  */
-export interface LeftoverMarks {
-  readonly failed: readonly WorkMark[];
-  readonly acknowledged: readonly WorkMark[];
+export interface LeftoverCrashMarkers {
+  readonly failed: readonly CrashMarker[];
+  readonly acknowledged: readonly CrashMarker[];
   /**
    * Erases the crash markers. Call it only after the outcomes of their events are stored, as this
    * process may crash too.
@@ -70,7 +70,7 @@ export interface LeftoverMarks {
   readonly forget: () => void;
 }
 
-export class WorkMarkFile {
+export class CrashMarkerFile {
   readonly #shard: Pick<Shard, "tipDurable" | "lastIndex" | "written">;
   readonly #clock: Pick<Clock, "afterPromises">;
   /** The file of crash markers, or undefined if the database is in memory or closed. */
@@ -85,9 +85,9 @@ export class WorkMarkFile {
   /** The number of events that handlers started in this tick of the event loop. */
   #startedNow = 0;
   /** The crash marker of an event whose acknowledgement is not written to the file yet. */
-  #unwrittenAck: ActiveWorkMark | undefined;
+  #unwrittenAck: TrackedCrashMarker | undefined;
   /** The crash markers of closed deliveries, whose space can be reused when `#durable` resolves. */
-  #settled: ActiveWorkMark[] = [];
+  #settled: TrackedCrashMarker[] = [];
   #durable: Promise<void> | undefined;
 
   constructor(options: {
@@ -104,14 +104,17 @@ export class WorkMarkFile {
    * Reads the crash markers of the previous process. Call this before anything is written to the
    * shard.
    */
-  load(): LeftoverMarks {
+  load(): LeftoverCrashMarkers {
     const marks = this.#read();
     /**
      * A crash marker may also record that the handler's previous event was acknowledged. Map the
      * serial number of that event's marker to the log record that the acknowledgement depends on.
      */
     const told = new Map(marks.map((mark) => [mark?.before, mark?.beforeNeeds]));
-    const left: { failed: WorkMark[]; acknowledged: WorkMark[] } = { failed: [], acknowledged: [] };
+    const left: { failed: CrashMarker[]; acknowledged: CrashMarker[] } = {
+      failed: [],
+      acknowledged: [],
+    };
     const used: number[] = [];
     for (const mark of marks) {
       const place = this.#slotCount++;
@@ -121,8 +124,9 @@ export class WorkMarkFile {
       }
       used.push(place);
       this.#serial = Math.max(this.#serial, mark.serial);
-      if (mark.fate === workMarkState.postponed) continue;
-      const needs = mark.fate === workMarkState.acknowledged ? mark.needs : told.get(mark.serial);
+      if (mark.fate === crashMarkerState.postponed) continue;
+      const needs =
+        mark.fate === crashMarkerState.acknowledged ? mark.needs : told.get(mark.serial);
       if (needs === undefined) left.failed.push(mark);
       else if (needs <= this.#shard.lastIndex) left.acknowledged.push(mark);
     }
@@ -151,10 +155,10 @@ export class WorkMarkFile {
     const { mark } = delivery;
     if (mark === undefined) return;
     mark.needs = this.#needs(mark);
-    mark.fate = workMarkState[fate];
+    mark.fate = crashMarkerState[fate];
     if (mark.isTold) return;
     const isFew = this.#startedNow <= IMMEDIATE_ACKS_MAX || this.#unwrittenAck !== undefined;
-    if (isFew || mark.fate === workMarkState.postponed) this.#write(mark);
+    if (isFew || mark.fate === crashMarkerState.postponed) this.#write(mark);
     else this.#unwrittenAck = mark;
   }
 
@@ -170,7 +174,7 @@ export class WorkMarkFile {
 
   /** Erases all crash markers, because a clean shutdown must not fail the events in progress. */
   close(): void {
-    this.#writeBytes(Buffer.alloc(this.#slotCount * WORK_MARK_BYTES), 0);
+    this.#writeBytes(Buffer.alloc(this.#slotCount * BYTES_PER_CRASH_MARKER), 0);
     this.#file = undefined;
   }
 
@@ -185,13 +189,13 @@ export class WorkMarkFile {
    * rejects.
    */
   #await(durable: Promise<void>): void {
-    const settled: ActiveWorkMark[] = [];
+    const settled: TrackedCrashMarker[] = [];
     const free = (isLost: boolean): void => {
       if (this.#durable === durable) this.#durable = undefined;
       for (const { place, fate } of settled) {
         // Reuse the space of a durably acknowledged event without erasing it, because recovery
         // ignores the markers of finished events.
-        if (fate === workMarkState.acknowledged && !isLost) this.#free.push(place);
+        if (fate === crashMarkerState.acknowledged && !isLost) this.#free.push(place);
         else this.#remove(place);
       }
     };
@@ -203,7 +207,10 @@ export class WorkMarkFile {
     );
   }
 
-  #markOf(delivery: Delivery, before: ActiveWorkMark | undefined): ActiveWorkMark | undefined {
+  #markOf(
+    delivery: Delivery,
+    before: TrackedCrashMarker | undefined,
+  ): TrackedCrashMarker | undefined {
     const { spans, retries, events, group, attempt } = delivery;
     const [event] = events;
     const at = spans[0]?.at ?? retries[0]?.at;
@@ -219,7 +226,7 @@ export class WorkMarkFile {
       offset: event.offset,
       attempt,
       serial: ++this.#serial,
-      fate: workMarkState.inWork,
+      fate: crashMarkerState.inWork,
       needs: 0,
       before: before?.serial ?? 0,
       beforeNeeds: before === undefined ? 0 : this.#needs(before),
@@ -232,8 +239,8 @@ export class WorkMarkFile {
   /**
    * Returns the index of the log record that the acknowledgement depends on, or 0 if there is none.
    */
-  #needs({ fate, needs, written }: ActiveWorkMark): number {
-    if (fate !== workMarkState.inWork) return needs;
+  #needs({ fate, needs, written }: TrackedCrashMarker): number {
+    if (fate !== crashMarkerState.inWork) return needs;
     return written === this.#shard.written ? 0 : this.#shard.lastIndex;
   }
 
@@ -242,13 +249,13 @@ export class WorkMarkFile {
     this.#writeBytes(noMark, place);
   }
 
-  #write(mark: ActiveWorkMark): void {
-    this.#writeBytes(encodeWorkMark(mark), mark.place);
+  #write(mark: TrackedCrashMarker): void {
+    this.#writeBytes(encodeCrashMarker(mark), mark.place);
   }
 
   #writeBytes(bytes: Buffer, place: number): void {
     try {
-      this.#file?.write(bytes, HEAD_BYTES + place * WORK_MARK_BYTES);
+      this.#file?.write(bytes, HEAD_BYTES + place * BYTES_PER_CRASH_MARKER);
     } catch {
       // Ignore a full or broken disk. Without the marker, a crash only repeats the same attempt.
     }
@@ -258,19 +265,19 @@ export class WorkMarkFile {
    * Returns the crash marker, if any, at each position of the file. Resets the file if its header
    * is not of this version.
    */
-  #read(): readonly (WorkMark | undefined)[] {
+  #read(): readonly (CrashMarker | undefined)[] {
     const file = this.#file;
     if (file === undefined) return [];
-    const bytes = Buffer.alloc(HEAD_BYTES + MARKS_MAX * WORK_MARK_BYTES);
+    const bytes = Buffer.alloc(HEAD_BYTES + MARKS_MAX * BYTES_PER_CRASH_MARKER);
     try {
       const length = file.read(bytes, 0);
       if (!bytes.subarray(0, HEAD_BYTES).equals(head)) {
         file.write(Buffer.concat([head, Buffer.alloc(length)]), 0);
         return [];
       }
-      const places = Math.ceil((length - HEAD_BYTES) / WORK_MARK_BYTES);
+      const places = Math.ceil((length - HEAD_BYTES) / BYTES_PER_CRASH_MARKER);
       return Array.from({ length: places }, (_, place) => {
-        return decodeWorkMark(bytes.subarray(HEAD_BYTES + place * WORK_MARK_BYTES));
+        return decodeCrashMarker(bytes.subarray(HEAD_BYTES + place * BYTES_PER_CRASH_MARKER));
       });
     } catch {
       // Stop using the file, so that new markers are not mixed with old markers that could not be

@@ -4,9 +4,9 @@
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { tagOf } from "../messages/tag-of.ts";
-import { blockerOfDeadLetter, blockersPrefix, prefixEnd } from "../topics/rows.ts";
-import { blockingTag } from "./group-limits.ts";
+import { readEventTag } from "../messages/tag-of.ts";
+import { deadLetterKeyToBlockerKey, blockersPrefix, prefixEnd } from "../topics/rows.ts";
+import { deadLetterBlockingTag } from "./group-limits.ts";
 import type { Group } from "./group.ts";
 
 const mark = Buffer.alloc(1);
@@ -16,15 +16,15 @@ export function putBlocker(
   group: Group,
   letter: { readonly row: Key; readonly event: Uint8Array },
 ): void {
-  const tag = blockingTag(group.limits);
-  if (tag === undefined || tagOf(letter.event, Buffer.from(tag)) === undefined) return;
-  tx.put(blockerOfDeadLetter(letter.row), mark);
+  const tag = deadLetterBlockingTag(group.limits);
+  if (tag === undefined || readEventTag(letter.event, Buffer.from(tag)) === undefined) return;
+  tx.put(deadLetterKeyToBlockerKey(letter.row), mark);
   tx.onApplied(() => group.order?.added(letter.row, "dead"));
 }
 
 export function deleteBlocker(tx: Transaction, group: Group, letterRow: Key): void {
-  if (blockingTag(group.limits) === undefined) return;
-  tx.delete(blockerOfDeadLetter(letterRow));
+  if (deadLetterBlockingTag(group.limits) === undefined) return;
+  tx.delete(deadLetterKeyToBlockerKey(letterRow));
   tx.onApplied(() => group.order?.removed(letterRow));
 }
 

@@ -4,10 +4,10 @@ import { errorPattern } from "./error-pattern.ts";
 
 const PATTERNS_MAX = 1000;
 /** The catch-all pattern for errors that exceed the limit on distinct patterns. */
-export const OTHER_ERRORS = "*";
+export const OTHER_ERRORS_PATTERN = "*";
 
 /** An entry of the index that orders dead letters by time of death. */
-export interface DeadLetterEntry {
+export interface DeadLetterIndexEntry {
   readonly deadAt: number;
   readonly partition: number;
   readonly offset: number;
@@ -16,7 +16,7 @@ export interface DeadLetterEntry {
   readonly error: string;
 }
 
-export interface ErrorCount {
+export interface ErrorPatternStats {
   count: number;
   /**
    * The earliest time of death since the count was last 0. That dead letter may have been deleted.
@@ -29,10 +29,11 @@ export interface ErrorCount {
 
 export class DeadLetterCounts {
   readonly byDueTime = new TimeHistogram();
-  readonly byPattern = new Map<string, ErrorCount>();
+  readonly byPattern = new Map<string, ErrorPatternStats>();
   /**
-   * The number of dead letters that overflowed into OTHER_ERRORS. No pattern is added while it is
-   * positive, so that each dead letter is subtracted from the pattern under which it was counted.
+   * The number of dead letters that overflowed into OTHER_ERRORS_PATTERN. No pattern is added while
+   * it is positive, so that each dead letter is subtracted from the pattern under which it was
+   * counted.
    */
   #overflow = 0;
   /**
@@ -40,7 +41,7 @@ export class DeadLetterCounts {
    */
   #last = { error: "", pattern: "" };
 
-  count({ deadAt, due, error }: DeadLetterEntry, sign: 1 | -1): void {
+  count({ deadAt, due, error }: DeadLetterIndexEntry, sign: 1 | -1): void {
     this.byDueTime.add(due, sign);
     const pattern = this.patternOf(error);
     if (pattern !== this.#last.pattern) this.#overflow += sign;
@@ -65,6 +66,6 @@ export class DeadLetterCounts {
     if (error !== this.#last.error) this.#last = { error, pattern: errorPattern(error) };
     const { pattern } = this.#last;
     const hasRoom = this.byPattern.size < PATTERNS_MAX && this.#overflow === 0;
-    return hasRoom || this.byPattern.has(pattern) ? pattern : OTHER_ERRORS;
+    return hasRoom || this.byPattern.has(pattern) ? pattern : OTHER_ERRORS_PATTERN;
   }
 }

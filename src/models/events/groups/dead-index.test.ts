@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
-import { deadLetterIndexPrefix, groupKey, jsonValue, prefixEnd } from "../topics/rows.ts";
-import { decodeDeadLetterEntry, deleteDeadLetter, putDeadLetter } from "./dead-index.ts";
+import { deadLetterIndexPrefix, groupKey, encodeJsonRowValue, prefixEnd } from "../topics/rows.ts";
+import { decodeDeadLetterIndexEntry, deleteDeadLetter, putDeadLetter } from "./dead-index.ts";
 import { indexDeadLetters } from "./dead-indexer.ts";
 
 async function withGroup() {
@@ -13,7 +13,7 @@ async function withGroup() {
   });
   const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
   const entries = () =>
-    Array.from(shard.tip.range(prefix, prefixEnd(prefix)), decodeDeadLetterEntry);
+    Array.from(shard.tip.range(prefix, prefixEnd(prefix)), decodeDeadLetterIndexEntry);
   return { shard, model, clock, group, prefix, entries };
 }
 
@@ -49,7 +49,7 @@ test("indexDeadLetters() indexes the dead letters that an earlier version stored
     for (let offset = 0; offset < 1200; offset++) putDeadLetter(tx, group, letter(offset, 5));
     tx.deleteRange(prefix, prefixEnd(prefix));
     const row = { id: group.id, createdAt: 1, ephemeral: false };
-    tx.put(groupKey(group.topic.id, "g"), jsonValue(row));
+    tx.put(groupKey(group.topic.id, "g"), encodeJsonRowValue(row));
   });
   model.rebuild(shard.tip);
   assert.equal(group.isIndexed, false);

@@ -14,7 +14,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
 import { deadLetterKey, deadLetterIndexPrefix } from "../topics/rows.ts";
 import { deleteBlocker, putBlocker } from "./blockers.ts";
-import type { DeadLetterEntry } from "./dead-counts.ts";
+import type { DeadLetterIndexEntry } from "./dead-counts.ts";
 import { PATTERN_CHARACTERS_MAX } from "./error-pattern.ts";
 import type { Group } from "./group.ts";
 import { decodeFailedEvent, encodeFailedEvent } from "./retry.ts";
@@ -37,7 +37,7 @@ export function putDeadLetter(tx: Transaction, group: Group, letter: LocatedDead
   if (before === undefined) tx.onApplied(() => group.deadLetters++);
   else deleteEntry(tx, group, { ...letter, failed: decodeFailedEvent(before) });
   tx.put(key, encodeFailedEvent(letter.failed));
-  putDeadLetterEntry(tx, group, letter);
+  putDeadLetterIndexEntry(tx, group, letter);
   putBlocker(tx, group, { row: key, event: letter.failed.event });
 }
 
@@ -50,37 +50,41 @@ export function deleteDeadLetter(tx: Transaction, group: Group, letter: LocatedD
 }
 
 /** Adds the dead letter to the index, unless it is already indexed. */
-export function putDeadLetterEntry(tx: Transaction, group: Group, letter: LocatedDeadLetter): void {
+export function putDeadLetterIndexEntry(
+  tx: Transaction,
+  group: Group,
+  letter: LocatedDeadLetter,
+): void {
   const key = entryKey(group, letter);
   if (!group.isIndexed && tx.get(key) !== undefined) return;
   const error = Buffer.from(letter.failed.error.slice(0, PATTERN_CHARACTERS_MAX), "utf8");
   const value = tx.reserve(key, ERROR_AT + error.length);
   value.writeUIntLE(letter.failed.due, 0, 6);
   value.set(error, ERROR_AT);
-  group.deadTally?.changed(tx, { key, item: decodeDeadLetterEntry([key, value]) }, 1);
+  group.deadTally?.changed(tx, { key, item: decodeDeadLetterIndexEntry([key, value]) }, 1);
 }
 
 function deleteEntry(tx: Transaction, group: Group, letter: LocatedDeadLetter): void {
   const key = entryKey(group, letter);
   const value = tx.get(key);
   if (value === undefined) return;
-  group.deadTally?.changed(tx, { key, item: decodeDeadLetterEntry([key, value]) }, -1);
+  group.deadTally?.changed(tx, { key, item: decodeDeadLetterIndexEntry([key, value]) }, -1);
   tx.delete(key);
 }
 
 function entryKey(group: Group, { partition, offset, failed }: LocatedDeadLetter): Key {
-  return deadLetterEntryKey(group, { deadAt: failed.deadAt, partition, offset });
+  return deadLetterIndexEntryKey(group, { deadAt: failed.deadAt, partition, offset });
 }
 
-export function deadLetterEntryKey(
+export function deadLetterIndexEntryKey(
   group: Group,
-  { deadAt, partition, offset }: Pick<DeadLetterEntry, "deadAt" | "partition" | "offset">,
+  { deadAt, partition, offset }: Pick<DeadLetterIndexEntry, "deadAt" | "partition" | "offset">,
 ): Key {
   const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
   return prefix + keyU48(deadAt) + keyU16(partition) + keyU48(offset);
 }
 
-export function decodeDeadLetterEntry([key, value]: Row): DeadLetterEntry {
+export function decodeDeadLetterIndexEntry([key, value]: Row): DeadLetterIndexEntry {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   return {
     deadAt: readKeyU48(key, PREFIX_LENGTH),

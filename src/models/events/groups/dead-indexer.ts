@@ -4,26 +4,26 @@ import type { Key } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { Catalog } from "../topics/catalog.ts";
-import { putDeadLetterEntry } from "./dead-index.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import { putDeadLetterIndexEntry } from "./dead-index.ts";
 import { readDeadLetters } from "./dead-letters.ts";
 import type { Group } from "./group.ts";
-import type { Groups } from "./groups.ts";
+import type { GroupRegistry } from "./groups.ts";
 
 const OPERATION_LETTERS = 500;
 /** The delay before retrying an operation that the shard rejected. */
 const RETRY_MS = 10_000;
 
-export interface DeadIndexerParts {
+export interface DeadLetterIndexerDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly catalog: Catalog;
-  readonly groups: Groups;
+  readonly catalog: TopicCatalog;
+  readonly groups: GroupRegistry;
 }
 
 /** Works in the background until all of the groups are indexed, or the database is closed. */
 export async function indexDeadLetters(
-  parts: DeadIndexerParts,
+  parts: DeadLetterIndexerDependencies,
   groups: readonly Group[],
 ): Promise<void> {
   const { shard, clock } = parts;
@@ -46,7 +46,7 @@ export async function indexDeadLetters(
 /** Indexes one batch of dead letters. Returns the key to continue after, or undefined when done. */
 function indexPart(
   tx: Transaction,
-  { catalog, groups }: DeadIndexerParts,
+  { catalog, groups }: DeadLetterIndexerDependencies,
   { group, after }: { readonly group: Group; readonly after: Key | undefined },
 ): Key | undefined {
   const { topic } = group;
@@ -55,7 +55,7 @@ function indexPart(
   }
   const filter = { topic, groupId: group.id, ids: undefined };
   const { letters, next } = readDeadLetters(tx, filter, { after, limit: OPERATION_LETTERS });
-  for (const letter of letters) putDeadLetterEntry(tx, group, letter);
+  for (const letter of letters) putDeadLetterIndexEntry(tx, group, letter);
   if (next === undefined) groups.markIndexed(tx, group);
   return next;
 }

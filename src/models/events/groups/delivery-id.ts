@@ -25,7 +25,7 @@ export const BATCH_ID_RANDOM_BYTES = 12;
 const BATCH_FIELDS_BYTES = 4 + BATCH_ID_RANDOM_BYTES;
 export const NO_SEQUENCE = 0xffffffffffff;
 /** The highest attempt number that fits in a delivery id. Higher attempts are capped. */
-export const ATTEMPT_MAX = 0xffff;
+export const DELIVERY_ID_ATTEMPT_MAX = 0xffff;
 
 /** The fields encoded in the id of a single-event delivery. */
 export interface DeliveryIdFields {
@@ -52,7 +52,7 @@ export function encodeDeliveryId(key: Buffer, place: DeliveryIdFields): string {
   bytes.writeUInt16LE(place.partition, 10);
   bytes.writeUIntLE(place.sequence, 12, 6);
   bytes.writeUIntLE(place.offset, 18, 6);
-  bytes.writeUInt16LE(Math.min(place.attempt, ATTEMPT_MAX), 24);
+  bytes.writeUInt16LE(Math.min(place.attempt, DELIVERY_ID_ATTEMPT_MAX), 24);
   bytes.writeUInt16LE(place.serial & 0xffff, 26);
   writeSipHash(key, bytes, { start: 0, end: FIELDS_BYTES, into: FIELDS_BYTES });
   return bytes.toString("base64url");
@@ -74,7 +74,7 @@ export function decodeDeliveryId(key: Buffer, id: string): DeliveryIdFields | un
   };
 }
 
-export function encodeBatchId(key: Buffer, of: DeliveryOrigin, drawn: Uint8Array): string {
+export function encodeBatchDeliveryId(key: Buffer, of: DeliveryOrigin, drawn: Uint8Array): string {
   bytes.writeUInt32LE(of.topicId, 0);
   bytes.set(drawn, 4);
   bytes.writeUInt16LE(of.partition, 10);
@@ -83,7 +83,7 @@ export function encodeBatchId(key: Buffer, of: DeliveryOrigin, drawn: Uint8Array
 }
 
 /** Returns the topic id in a single-event or batch id, or undefined unless `key` signed it. */
-export function topicIdOf(key: Buffer, id: string): number | undefined {
+export function topicIdOfDeliveryId(key: Buffer, id: string): number | undefined {
   return (
     signedBytes(key, id, FIELDS_BYTES) ?? signedBytes(key, id, BATCH_FIELDS_BYTES)
   )?.readUInt32LE(0);

@@ -10,13 +10,13 @@
 import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { GroupPartition } from "./group-partition.ts";
-import type { DeliveryContent, TakenRetry, TakenSpan } from "./group.ts";
+import type { DeliveryContent, DequeuedRetry, DequeuedEventRange } from "./group.ts";
 import type { GroupLimiter } from "./limiter.ts";
 import type { EventsToPark } from "./park.ts";
 import { readRetry } from "./retry-queue.ts";
 import type { RetryRef } from "./retry-queue.ts";
-import type { GroupSpan } from "./span-list.ts";
-import type { EventSource } from "../messages/stored-event.ts";
+import type { GroupEventRange } from "./span-list.ts";
+import type { LocatedEventBytes } from "../messages/stored-event.ts";
 
 /** A delivery of several events has at most this many bytes. */
 const DELIVERY_BYTES = 512 * 1024;
@@ -31,14 +31,14 @@ export interface DeliverySelection extends DeliveryContent {
   readonly hasParked: boolean;
 }
 
-export class DeliveryDraft implements DeliverySelection {
-  readonly events: EventSource[] = [];
-  readonly spans: TakenSpan[] = [];
-  readonly retries: TakenRetry[] = [];
+export class DeliveryBatchBuilder implements DeliverySelection {
+  readonly events: LocatedEventBytes[] = [];
+  readonly spans: DequeuedEventRange[] = [];
+  readonly retries: DequeuedRetry[] = [];
   readonly keys: (string | undefined)[] | undefined;
   attempt = 1;
   /** The events to set aside in separate rows, because their keys are at their limits. */
-  readonly parked: { readonly spans: TakenSpan[]; readonly retries: TakenRetry[] } = {
+  readonly parked: { readonly spans: DequeuedEventRange[]; readonly retries: DequeuedRetry[] } = {
     spans: [],
     retries: [],
   };
@@ -151,7 +151,7 @@ export class DeliveryDraft implements DeliverySelection {
    * Adds a range of queued events and requeues any that do not fit. Returns false if no part of the
    * range belongs to the delivery.
    */
-  #addEvents(at: GroupPartition, span: GroupSpan): boolean {
+  #addEvents(at: GroupPartition, span: GroupEventRange): boolean {
     for (let k = 0; k < span.count; k++) {
       const offset = span.offset + k;
       // Read the newest state, so that an event is not delivered while its cancellation is being
@@ -191,7 +191,7 @@ export class DeliveryDraft implements DeliverySelection {
     return isAdmitted;
   }
 
-  #add(event: EventSource): void {
+  #add(event: LocatedEventBytes): void {
     this.events.push(event);
     this.#bytes += event.bytes.length;
     if (this.#limiter === undefined) return;

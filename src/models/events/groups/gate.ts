@@ -3,8 +3,8 @@
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { Sleeper } from "../timing/alarm.ts";
-import type { Limits, RateLimit } from "./group-limits.ts";
+import type { AlarmTarget } from "../timing/alarm.ts";
+import type { ConcurrencyAndRateLimits, RateLimit } from "./group-limits.ts";
 import { RateWindow } from "./rate-window.ts";
 import type { ClockReading } from "./rate-window.ts";
 
@@ -15,11 +15,11 @@ import type { ClockReading } from "./rate-window.ts";
 const UNSTORED_MS_MAX = 1000;
 
 /** Returns whether the starts that count toward this rate are stored on disk. */
-export function isStoredRate(rate: RateLimit | undefined): boolean {
+export function isRatePersisted(rate: RateLimit | undefined): boolean {
   return rate !== undefined && rate.perMs > UNSTORED_MS_MAX;
 }
 
-export class LimitGate implements Sleeper {
+export class StartLimiter implements AlarmTarget {
   inProgress = 0;
   #window: RateWindow | undefined;
   #concurrency: number;
@@ -27,14 +27,14 @@ export class LimitGate implements Sleeper {
   #isChanged = false;
 
   /** `onOpen` is called when the limits may allow an event to start again. */
-  constructor({ concurrency, rate }: Limits, onOpen: () => void) {
+  constructor({ concurrency, rate }: ConcurrencyAndRateLimits, onOpen: () => void) {
     this.#concurrency = concurrency ?? Number.POSITIVE_INFINITY;
     this.#window = rate === undefined ? undefined : new RateWindow(rate);
     this.#onOpen = onOpen;
   }
 
   /** Changes the limits. Recent starts also count toward the new rate. */
-  change({ concurrency, rate }: Limits, now: number): void {
+  change({ concurrency, rate }: ConcurrencyAndRateLimits, now: number): void {
     this.#concurrency = concurrency ?? Number.POSITIVE_INFINITY;
     if (rate === undefined) this.#window = undefined;
     else if (this.#window === undefined) this.#window = new RateWindow(rate);
@@ -91,7 +91,7 @@ export class LimitGate implements Sleeper {
    */
   store(tx: Transaction, row: Key, time: ClockReading): void {
     const window = this.#window;
-    if (!this.#isChanged || window === undefined || !isStoredRate(window.limit)) return;
+    if (!this.#isChanged || window === undefined || !isRatePersisted(window.limit)) return;
     tx.put(row, window.encode(time));
     this.#isChanged = false;
     tx.onUndone(() => {

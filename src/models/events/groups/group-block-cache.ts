@@ -6,14 +6,14 @@
 
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 
-export interface BlockHolder {
+export interface CachedBlockOwner {
   forgetBlock(): void;
 }
 
 export class GroupBlockCache {
   readonly #bytesMax: number;
   /** The size of each holder's block, oldest first. */
-  readonly #holders = new Map<BlockHolder, number>();
+  readonly #holders = new Map<CachedBlockOwner, number>();
   #bytes = 0;
 
   constructor(bytesMax = HELD_BYTES_MAX) {
@@ -27,7 +27,7 @@ export class GroupBlockCache {
   /**
    * Records that the holder now caches a block of this size, and evicts older blocks if necessary.
    */
-  hold(holder: BlockHolder, bytes: number): void {
+  hold(holder: CachedBlockOwner, bytes: number): void {
     this.release(holder);
     this.#holders.set(holder, bytes);
     this.#bytes += bytes;
@@ -41,7 +41,7 @@ export class GroupBlockCache {
   }
 
   /** Records that the holder no longer caches a block. */
-  release(holder: BlockHolder): void {
+  release(holder: CachedBlockOwner): void {
     this.#bytes -= this.#holders.get(holder) ?? 0;
     this.#holders.delete(holder);
   }

@@ -1,22 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode } from "../../../../test/support/test-shard.ts";
-import { checkLimits } from "./group-limits.ts";
+import { checkGroupLimits } from "./group-limits.ts";
 
-test("checkLimits() accepts valid limits", () => {
+test("checkGroupLimits() accepts valid limits", () => {
   for (const limits of [
     {},
     { concurrency: 1 },
     { concurrency: undefined, rate: { events: 1, perMs: 1 } },
     { perKey: { tag: "customer", concurrency: 2 } },
   ]) {
-    checkLimits(limits);
+    checkGroupLimits(limits);
   }
 });
 
 const rate = { events: 1, perMs: 1 };
 
-test("checkLimits() names the field, the value and what was expected", () => {
+test("checkGroupLimits() names the field, the value and what was expected", () => {
   for (const [limits, message] of [
     [undefined, /limits must be an object with concurrency, rate, perKey: got undefined/],
     [{ concurency: 1 }, /no other fields than concurrency, rate, perKey: got {"concurency":1}/],
@@ -28,7 +28,7 @@ test("checkLimits() names the field, the value and what was expected", () => {
     [{ perKey: { tag: "a" } }, /perKey must be a concurrency or a rate in addition to its tag/],
     [{ perKey: { tag: "a", rate: { ...rate, per: 1 } } }, /perKey.rate must be no other fields/],
   ] as const) {
-    assert.throws(() => checkLimits(limits), { message });
-    assert.throws(() => checkLimits(limits), hasCode("INVALID_ARGUMENT"));
+    assert.throws(() => checkGroupLimits(limits), { message });
+    assert.throws(() => checkGroupLimits(limits), hasCode("INVALID_ARGUMENT"));
   }
 });

@@ -9,28 +9,28 @@ export interface RateLimit {
   readonly perMs: number;
 }
 
-export interface Limits {
+export interface ConcurrencyAndRateLimits {
   readonly concurrency?: number;
   readonly rate?: RateLimit;
 }
 
-export interface GroupLimits extends Limits {
+export interface GroupLimits extends ConcurrencyAndRateLimits {
   readonly perKey?: KeyLimits;
 }
 
-export interface KeyLimits extends Limits {
+export interface KeyLimits extends ConcurrencyAndRateLimits {
   readonly tag: string;
   readonly ordered?: boolean;
   readonly onDead?: "block" | "continue";
 }
 
 /** Returns the per-key tag if dead letters block their keys, and undefined otherwise. */
-export function blockingTag({ perKey }: GroupLimits): string | undefined {
+export function deadLetterBlockingTag({ perKey }: GroupLimits): string | undefined {
   return perKey?.ordered === true && perKey.onDead !== "continue" ? perKey.tag : undefined;
 }
 
 /** Returns the limits of each key, including the concurrency of 1 that `ordered` implies. */
-export function limitsPerKey({ perKey }: GroupLimits): Limits {
+export function limitsPerKey({ perKey }: GroupLimits): ConcurrencyAndRateLimits {
   return perKey?.ordered === true ? { ...perKey, concurrency: 1 } : (perKey ?? {});
 }
 
@@ -42,7 +42,7 @@ const TAG_CHARACTERS_MAX = 255;
 /**
  * Throws INVALID_ARGUMENT if the limits are invalid. It also checks types, for JavaScript callers.
  */
-export function checkLimits(limits: unknown): asserts limits is GroupLimits {
+export function checkGroupLimits(limits: unknown): asserts limits is GroupLimits {
   const { perKey, ...whole } = fieldsOf("limits", limits, ["concurrency", "rate", "perKey"]);
   checkPart("limits", whole);
   if (perKey === undefined) return;

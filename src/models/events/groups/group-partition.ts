@@ -9,7 +9,7 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Sleeper } from "../timing/alarm.ts";
+import type { AlarmTarget } from "../timing/alarm.ts";
 import type { Block } from "../topics/block.ts";
 import { readFiredLog } from "../topics/fired.ts";
 import { ParkedQueue } from "./parked-queue.ts";
@@ -26,10 +26,10 @@ import { RetryQueue } from "./retry-queue.ts";
 import type { RetryRef } from "./retry-queue.ts";
 import { decodeFailedEvent } from "./retry.ts";
 import { deadLetterKey, positionKey } from "../topics/rows.ts";
-import type { BlockHolder, GroupBlockCache } from "./group-block-cache.ts";
+import type { CachedBlockOwner, GroupBlockCache } from "./group-block-cache.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
-import { SpanList } from "./span-list.ts";
-import type { GroupSpan } from "./span-list.ts";
+import { EventRangeList } from "./span-list.ts";
+import type { GroupEventRange } from "./span-list.ts";
 import type { WatchedGroup } from "./row-watcher.ts";
 
 /** The maximum number of fired events that are read ahead into the in-memory queue. */
@@ -46,7 +46,7 @@ export interface GroupPartitionHooks {
   readonly blocks: GroupBlockCache;
 }
 
-export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder {
+export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedBlockOwner {
   readonly topicId: number;
   readonly groupId: number;
   readonly ephemeral: boolean;
@@ -55,7 +55,7 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
   readonly retries: RetryQueue;
   readonly parked: ParkedQueue;
   readonly #leftOut: SkippedEvents;
-  readonly #spans = new SpanList();
+  readonly #spans = new EventRangeList();
   #offsetMin = 0;
   #dueMin = 0;
   /**
@@ -217,24 +217,24 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
    * Takes up to `countMax` consecutive events from the front of the queue, and marks them as
    * delivered.
    */
-  take(countMax: number): GroupSpan | undefined {
+  take(countMax: number): GroupEventRange | undefined {
     return this.#spans.take(countMax);
   }
 
   /** Takes the event at `sequence` out of the queue, even if it is not at the front. */
-  pick(view: ReadView, sequence: number): GroupSpan | undefined {
+  pick(view: ReadView, sequence: number): GroupEventRange | undefined {
     const to = Math.min(sequence + 1, this.partition.durableSequence);
     while (this.#spans.read < to) this.#readTo(view, to);
     return this.#spans.pick(sequence);
   }
 
   /** Returns a range of delivered events to the queue. */
-  giveBack(span: GroupSpan): void {
+  giveBack(span: GroupEventRange): void {
     this.#spans.giveBack(span);
   }
 
   /** Undoes take() for all but the first `count` events of the span. */
-  shorten(span: GroupSpan, count: number): void {
+  shorten(span: GroupEventRange, count: number): void {
     this.#spans.shorten(span, count);
   }
 
@@ -312,7 +312,7 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
   /**
    * Requeues a cancelled event, so that the next delivery skips it and moves the position past it.
    */
-  giveBackCancelled(span: GroupSpan): void {
+  giveBackCancelled(span: GroupEventRange): void {
     this.#spans.giveBack(span);
     this.#cancelled += span.count;
   }
@@ -322,7 +322,7 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
     if (this.#cancelled > 0) this.#cancelled--;
   }
 
-  markSettled(tx: Transaction, span: GroupSpan): void {
+  markSettled(tx: Transaction, span: GroupEventRange): void {
     this.#spans.markSettled(span);
     this.#settledEnd = Math.max(this.#settledEnd, span.sequence + span.count);
     tx.onUndone(() => this.#spans.unmarkSettled(span));
@@ -376,7 +376,7 @@ export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder
     this.#dropBlock();
   }
 
-  #spanState({ span: dueSpan, offset }: FiredEventLocation): GroupSpan["state"] {
+  #spanState({ span: dueSpan, offset }: FiredEventLocation): GroupEventRange["state"] {
     if (dueSpan === undefined) return "settled";
     const sequence = dueSpan.sequence + offset - dueSpan.offset;
     if (sequence < this.#spans.read) return this.#spans.find(sequence)?.state ?? "settled";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ModelInbox } from "../../../../test/support/model-inbox.ts";
-import { Group, Member } from "./group.ts";
+import { Group, GroupMember } from "./group.ts";
 import { Topic } from "../topics/topic.ts";
 
 const topic = new Topic("t", {
@@ -18,11 +18,11 @@ const topic = new Topic("t", {
 
 function newGroup(credits: Readonly<Record<string, number>>) {
   const group = new Group("g", topic, { id: 2, createdAt: 7, ephemeral: false });
-  const join = (id: string, creditsOfIt: number): Member => {
+  const join = (id: string, creditsOfIt: number): GroupMember => {
     const subscriber = new ModelInbox();
     const options = { id, group, subscriber, batchSize: 1, isReturning: false, handlers: 1 };
     const credit = { credits: creditsOfIt, creditsMax: 100 };
-    const member = new Member({ ...options, ...credit, partition: undefined });
+    const member = new GroupMember({ ...options, ...credit, partition: undefined });
     member.join();
     return member;
   };

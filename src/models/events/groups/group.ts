@@ -17,7 +17,7 @@ import { Fifo } from "../../../base/fifo.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { retryPolicyOfEvent } from "../messages/retry-policy.ts";
-import type { Sleeper } from "../timing/alarm.ts";
+import type { AlarmTarget } from "../timing/alarm.ts";
 import { HangSuspicion } from "./hang-suspicion.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { GroupPartition } from "./group-partition.ts";
@@ -25,13 +25,13 @@ import type { GroupLimiter } from "./limiter.ts";
 import { AdaptiveWindow } from "./adaptive-window.ts";
 import type { RetryRef } from "./retry-queue.ts";
 import { SentEvent } from "./sent-event.ts";
-import type { GroupSpan } from "./span-list.ts";
-import type { EventSource } from "../messages/stored-event.ts";
+import type { GroupEventRange } from "./span-list.ts";
+import type { LocatedEventBytes } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { ActiveWorkMark } from "./work-mark.ts";
+import type { TrackedCrashMarker } from "./work-mark.ts";
 import type { RowTally } from "../topics/row-tally.ts";
-import type { DeadLetterCounts, DeadLetterEntry } from "./dead-counts.ts";
-import type { KeyOrder } from "./key-order.ts";
+import type { DeadLetterCounts, DeadLetterIndexEntry } from "./dead-counts.ts";
+import type { KeyOrderIndex } from "./key-order.ts";
 import { PostponedKeys } from "./postponed-keys.ts";
 
 /** The value of a group's row. */
@@ -60,7 +60,7 @@ export interface ConsumerAddress {
 }
 
 /** The state that a member takes along when its topic moves to another shard. */
-export interface MovedMember {
+export interface MovedMemberState {
   readonly group: string;
   /** The ids of the member's deliveries, in the order in which they were sent. */
   readonly heldIds: readonly string[];
@@ -81,7 +81,7 @@ export interface Subscriber {
    * Called when the topic leaves this shard, which ends the membership; see SubscribeRequest.moved.
    * A topic cannot move while it has a subscriber without this method.
    */
-  moved?(member: MovedMember): void;
+  moved?(member: MovedMemberState): void;
   /** Called when the member no longer holds the delivery, for any reason. */
   dropped?(delivery: Delivery): void;
   /**
@@ -91,7 +91,7 @@ export interface Subscriber {
   settled?(delivery: Delivery): void;
 }
 
-export interface MemberOptions {
+export interface GroupMemberOptions {
   readonly id: string;
   readonly group: Group;
   /** The partition whose keys the member consumes, or undefined for all partitions. */
@@ -108,7 +108,7 @@ export interface MemberOptions {
   /**
    * The number of handlers that take deliveries in order, from which the dispatcher infers when
    * each delivery starts. If undefined, the subscriber requests events with want() and reports each
-   * start with Dispatcher.start().
+   * start with DeliveryDispatcher.start().
    */
   readonly handlers: number | undefined;
   /** Whether the consumer reconnects after a broken connection, while its handlers keep running. */
@@ -119,7 +119,7 @@ export interface MemberOptions {
   readonly isBrief?: boolean;
 }
 
-export class Member {
+export class GroupMember {
   readonly id: string;
   readonly group: Group;
   readonly partition: number | undefined;
@@ -188,7 +188,7 @@ export class Member {
   readonly #limit: number | undefined;
   #isBlocked = false;
 
-  constructor(options: MemberOptions) {
+  constructor(options: GroupMemberOptions) {
     this.id = options.id;
     this.group = options.group;
     this.partition = options.partition;
@@ -363,11 +363,11 @@ export class Group {
    * Counts the changes of `partitions`, so that members know when to refresh their cached lists.
    */
   positionChanges = 0;
-  readonly members = new Map<string, Member>();
+  readonly members = new Map<string, GroupMember>();
   /** The number of subscriptions that wait for the group to be durable before they join it. */
   joining = 0;
   /** Members that can receive events; each delivery moves its member to the end. */
-  readonly available = new Set<Member>();
+  readonly available = new Set<GroupMember>();
   /**
    * The round-robin state that all polling members share. Otherwise every poll would begin with the
    * same partition.
@@ -379,7 +379,7 @@ export class Group {
   /** Whether all dead letters are indexed by time of death. */
   isIndexed: boolean;
   /** The dead letter counts by error and due time. They are built when they are first requested. */
-  deadTally: RowTally<DeadLetterEntry, DeadLetterCounts> | undefined;
+  deadTally: RowTally<DeadLetterIndexEntry, DeadLetterCounts> | undefined;
   /** The number of attempts with each outcome since the database was opened. */
   readonly totals = { acknowledged: 0, failed: 0, died: 0 };
   /** The shard time of the last acknowledgement by any member. */
@@ -392,7 +392,7 @@ export class Group {
   /** Enforces the limits. It is undefined if the group has no limits and no parked events. */
   limiter: GroupLimiter | undefined;
   /** Keeps the events of each key in order. It exists only if `perKey.ordered` is set. */
-  order: KeyOrder | undefined;
+  order: KeyOrderIndex | undefined;
   readonly postponedKeys: PostponedKeys;
   /** Whether `DeliveryPump` is already scheduled to deliver this group's queued events. */
   pumpScheduled = false;
@@ -441,12 +441,12 @@ export class Group {
   }
 }
 
-export interface TakenSpan {
+export interface DequeuedEventRange {
   readonly at: GroupPartition;
-  readonly span: GroupSpan;
+  readonly span: GroupEventRange;
 }
 
-export interface TakenRetry {
+export interface DequeuedRetry {
   readonly at: GroupPartition;
   readonly retry: RetryRef;
 }
@@ -454,9 +454,9 @@ export interface TakenRetry {
 /** The contents of a delivery. */
 export interface DeliveryContent {
   readonly attempt: number;
-  readonly events: readonly EventSource[];
-  readonly spans: readonly TakenSpan[];
-  readonly retries: readonly TakenRetry[];
+  readonly events: readonly LocatedEventBytes[];
+  readonly spans: readonly DequeuedEventRange[];
+  readonly retries: readonly DequeuedRetry[];
   /** Each event's key for the per-key limits, or undefined if the group has no limits. */
   readonly keys?: readonly (string | undefined)[] | undefined;
 }
@@ -466,17 +466,17 @@ export interface DeliveryHooks {
   /** Creates and registers the delivery's id. */
   nameOf(delivery: Delivery): string;
   /** Reads the bytes of a sent event from the store again. */
-  read(delivery: Delivery, event: EventSource): Uint8Array;
+  read(delivery: Delivery, event: LocatedEventBytes): Uint8Array;
   timedOut(delivery: Delivery): void;
 }
 
-export class Delivery implements Sleeper {
+export class Delivery implements AlarmTarget {
   readonly group: Group;
   /**
    * The member that holds the delivery. Some deliveries have none; see delivery-lookup.ts and
    * leases.ts.
    */
-  member: Member | undefined;
+  member: GroupMember | undefined;
   readonly attempt: number;
   /** The priority of the delivery's first event. */
   readonly priority: number;
@@ -484,9 +484,9 @@ export class Delivery implements Sleeper {
    * The delivered events. A seek in a partition removes that partition's entries from `events`,
    * `spans` and `retries`.
    */
-  events: readonly EventSource[];
-  spans: readonly TakenSpan[];
-  retries: readonly TakenRetry[];
+  events: readonly LocatedEventBytes[];
+  spans: readonly DequeuedEventRange[];
+  retries: readonly DequeuedRetry[];
   /** The keys under which the group's limiter counts the events. */
   keys: readonly (string | undefined)[] | undefined;
   /** Whether the delivery is open: it has no stored outcome and was not returned to the queue. */
@@ -523,12 +523,12 @@ export class Delivery implements Sleeper {
    * The delivery's record in the crash-recovery file, if a handler in this process is running it.
    * See work-mark-file.ts.
    */
-  mark: ActiveWorkMark | undefined;
+  mark: TrackedCrashMarker | undefined;
   readonly #hooks: DeliveryHooks;
   #id: string | undefined;
 
   constructor(
-    to: { readonly group: Group; readonly member: Member | undefined },
+    to: { readonly group: Group; readonly member: GroupMember | undefined },
     content: DeliveryContent,
     hooks: DeliveryHooks,
   ) {
@@ -578,7 +578,7 @@ export class Delivery implements Sleeper {
 
   /** Releases the bytes of the events after they were sent. They are read again if needed. */
   releaseBytes(): void {
-    const read = (event: EventSource): Uint8Array => this.#hooks.read(this, event);
+    const read = (event: LocatedEventBytes): Uint8Array => this.#hooks.read(this, event);
     this.events = this.events.map((event) => new SentEvent(event, read));
   }
 

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
-import { Catalog } from "../topics/catalog.ts";
+import { TopicCatalog } from "../topics/catalog.ts";
 import { appendFiredLog } from "../topics/fired.ts";
 import type { SeekTarget } from "./groups.ts";
-import { Groups, checkGroupName, checkSeekOffset } from "./groups.ts";
+import { GroupRegistry, checkGroupName, checkSeekOffset } from "./groups.ts";
 import { decodePosition, encodePosition } from "../topics/position.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
 import { deadLetterKey, groupKey, retriesPrefix, retryKey } from "../topics/rows.ts";
@@ -25,8 +25,8 @@ const nothing = (): void => {};
 function newGroups() {
   const store = new RowStore();
   const hooks = { onCreated: nothing, onRemoved: nothing, onPartitions: nothing };
-  const catalog = new Catalog(settings, hooks);
-  const groups = new Groups(catalog, nothing);
+  const catalog = new TopicCatalog(settings, hooks);
+  const groups = new GroupRegistry(catalog, nothing);
   const topic = store.run((tx) => catalog.ensure(tx, "t"));
   const partition = topic.partition(0);
   const runs = [

@@ -2,11 +2,11 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Catalog } from "../topics/catalog.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
 import { deleteBlockers } from "./blockers.ts";
 import { countDeadLetters } from "./dead-letters.ts";
 import { readFiredLog } from "../topics/fired.ts";
-import { blockingTag } from "./group-limits.ts";
+import { deadLetterBlockingTag } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import { GroupPartition } from "./group-partition.ts";
 import type { GroupRow } from "./group.ts";
@@ -14,7 +14,7 @@ import { Group } from "./group.ts";
 import { GroupBlockCache } from "./group-block-cache.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
 import { decodePosition, encodePosition } from "../topics/position.ts";
-import type { SentPlace } from "./resume-id.ts";
+import type { PartitionResumePosition } from "./resume-id.ts";
 import {
   blockersPrefix,
   deadLettersPrefix,
@@ -22,7 +22,7 @@ import {
   groupKey,
   groupKeyName,
   groupsPrefix,
-  jsonValue,
+  encodeJsonRowValue,
   leasesPrefix,
   skippedEventsPrefix,
   parkedPrefix,
@@ -30,8 +30,8 @@ import {
   positionsPrefix,
   postponedKeysPrefix,
   prefixEnd,
-  ratesPrefix,
-  readJson,
+  rateWindowsPrefix,
+  decodeJsonRowValue,
   retriesPrefix,
   webhookKey,
 } from "../topics/rows.ts";
@@ -40,7 +40,7 @@ import type { Topic } from "../topics/topic.ts";
 import { topicMovedError } from "../topics/topic.ts";
 
 /** The maximum length of a group name, in characters. */
-export const GROUP_CHARACTERS_MAX = 255;
+export const GROUP_NAME_CHARACTERS_MAX = 255;
 
 /** The start or new position of a group; see engine/events/events-api.ts. */
 export type SeekTarget =
@@ -52,7 +52,7 @@ export type SeekTarget =
    * Resumes after the last sent event of each partition. Unlisted partitions start at the
    * beginning.
    */
-  | { readonly resume: ReadonlyMap<number, SentPlace> };
+  | { readonly resume: ReadonlyMap<number, PartitionResumePosition> };
 
 interface PartitionEnd extends Pick<Partition, "number" | "nextOffset"> {
   readonly topic: { readonly name: string };
@@ -80,22 +80,23 @@ const POSITION_BYTES = 128;
 
 /** Throws INVALID_ARGUMENT unless `name` is a valid group name. */
 export function checkGroupName(name: string): void {
-  if (typeof name === "string" && name.length >= 1 && name.length <= GROUP_CHARACTERS_MAX) return;
+  if (typeof name === "string" && name.length >= 1 && name.length <= GROUP_NAME_CHARACTERS_MAX)
+    return;
   throw new CronosError(
     "INVALID_ARGUMENT",
-    `Group must be a string of 1 to ${GROUP_CHARACTERS_MAX} characters: ` +
+    `Group must be a string of 1 to ${GROUP_NAME_CHARACTERS_MAX} characters: ` +
       `got ${JSON.stringify(name)}`,
   );
 }
 
-export class Groups {
-  readonly #catalog: Catalog;
+export class GroupRegistry {
+  readonly #catalog: TopicCatalog;
   /** The groups of each topic by name. The map is weak, so entries disappear with their topics. */
   readonly #byTopic = new WeakMap<Topic, Map<string, Group>>();
   readonly #onWork: (group: Group) => void;
   readonly #blocks = new GroupBlockCache();
 
-  constructor(catalog: Catalog, onWork: (group: Group) => void) {
+  constructor(catalog: TopicCatalog, onWork: (group: Group) => void) {
     this.#catalog = catalog;
     this.#onWork = onWork;
   }
@@ -130,7 +131,7 @@ export class Groups {
     if (topic.isDivided && options.id === undefined) throw topicMovedError(topic.name);
     const id = options.id ?? this.#catalog.nextGroupId(tx);
     const row: GroupRow = { id, createdAt: tx.now, ephemeral, indexed: true };
-    tx.put(groupKey(topic.id, name), jsonValue(row));
+    tx.put(groupKey(topic.id, name), encodeJsonRowValue(row));
     // Use the disk reserve: new groups must be possible on a full disk, because finishing events is
     // what frees space.
     tx.useReserve(GROUP_BYTES);
@@ -220,7 +221,7 @@ export class Groups {
     this.#put(tx, group);
   }
 
-  /** Stores new limits for the group. Dispatcher.applyLimits() applies them. */
+  /** Stores new limits for the group. DeliveryDispatcher.applyLimits() applies them. */
   setLimits(tx: Transaction, group: Group, limits: GroupLimits): void {
     if (group.topic.isDivided && Object.keys(limits).length > 0)
       throw topicMovedError(group.topic.name);
@@ -230,9 +231,9 @@ export class Groups {
       group.limits = before;
     });
     tx.onApplied(() => this.#noteOrder(group.topic));
-    if (blockingTag(limits) !== blockingTag(before)) deleteBlockers(tx, group);
+    if (deadLetterBlockingTag(limits) !== deadLetterBlockingTag(before)) deleteBlockers(tx, group);
     if (limits.perKey?.tag !== before.perKey?.tag) group.postponedKeys.clear(tx);
-    const rates = ratesPrefix(group.topic.id, group.id);
+    const rates = rateWindowsPrefix(group.topic.id, group.id);
     // Delete the stored start times of the rate limits that no longer apply. The whole group's row
     // has the key `rates`, and the per-key rows sort after it.
     if (limits.rate === undefined) tx.delete(rates);
@@ -248,7 +249,7 @@ export class Groups {
    */
   storeRates(tx: Transaction, group: Group): void {
     if (tx.get(groupKey(group.topic.id, group.name)) === undefined) return;
-    group.limiter?.store(tx, ratesPrefix(group.topic.id, group.id));
+    group.limiter?.store(tx, rateWindowsPrefix(group.topic.id, group.id));
   }
 
   /** Records that all dead letters of the group are now indexed by time of death. */
@@ -283,7 +284,7 @@ export class Groups {
       leasesPrefix(topic.id, id),
       skippedEventsPrefix(topic.id, id),
       parkedPrefix(topic.id, id),
-      ratesPrefix(topic.id, id),
+      rateWindowsPrefix(topic.id, id),
       blockersPrefix(topic.id, id),
       postponedKeysPrefix(topic.id, id),
     ]) {
@@ -309,7 +310,7 @@ export class Groups {
     const prefix = groupsPrefix(topic.id);
     for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
       const name = groupKeyName(key);
-      const row = readJson<GroupRow>(value);
+      const row = decodeJsonRowValue<GroupRow>(value);
       const before = known.get(name);
       const group = before?.id === row.id ? before : new Group(name, topic, row);
       if (group === before) known.delete(name);
@@ -368,7 +369,7 @@ export class Groups {
   }
 
   #put(tx: Transaction, group: Group): void {
-    tx.put(groupKey(group.topic.id, group.name), jsonValue(rowOf(group)));
+    tx.put(groupKey(group.topic.id, group.name), encodeJsonRowValue(rowOf(group)));
   }
 
   #store(tx: Transaction, at: GroupPartition, position: StoredGroupPosition): void {

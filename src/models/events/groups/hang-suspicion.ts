@@ -4,11 +4,11 @@
  * handler is assumed to hang, so buffered events do not time out. Each consecutive period is twice
  * as long.
  */
-import type { Sleeper } from "../timing/alarm.ts";
+import type { AlarmTarget } from "../timing/alarm.ts";
 
 const DOUBLINGS_MAX = 6;
 
-export class HangSuspicion implements Sleeper {
+export class HangSuspicion implements AlarmTarget {
   #times = 0;
   #onOver: (() => void) | undefined;
 

@@ -12,11 +12,11 @@ import { readKeyU16 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import {
   blockersPrefix,
-  deadLetterOfBlocker,
+  blockerKeyToDeadLetterKey,
   GROUP_PREFIX_LENGTH,
   parkedPrefix,
   prefixEnd,
-  readLastOffset,
+  readTrailingKeyOffset,
   retriesPrefix,
 } from "../topics/rows.ts";
 import type { GroupPartition } from "./group-partition.ts";
@@ -45,7 +45,7 @@ interface KeyQueue {
   size: number;
 }
 
-export interface KeyOrderParts {
+export interface KeyOrderDependencies {
   readonly topicId: number;
   readonly groupId: number;
   readonly shard: { readonly tip: ReadView };
@@ -54,16 +54,16 @@ export interface KeyOrderParts {
   readonly onWork: () => void;
 }
 
-export class KeyOrder implements RowWatcher {
+export class KeyOrderIndex implements RowWatcher {
   readonly limiter: GroupLimiter;
-  readonly #parts: KeyOrderParts;
+  readonly #parts: KeyOrderDependencies;
   readonly #entries = new Map<Key, Entry>();
   readonly #queues = new Map<string, KeyQueue>();
   /** The parked events that may be able to start, by partition. nextParked() verifies them. */
   readonly #candidates = new Map<number, RankHeap<Entry>>();
   #isStale = true;
 
-  constructor(parts: KeyOrderParts) {
+  constructor(parts: KeyOrderDependencies) {
     this.#parts = parts;
     this.limiter = parts.limiter;
   }
@@ -166,7 +166,7 @@ export class KeyOrder implements RowWatcher {
     const { due, event } = decodeFailedEvent(value);
     const key = this.limiter.keyOf(event);
     const partition = readKeyU16(row, GROUP_PREFIX_LENGTH);
-    const offset = readLastOffset(row);
+    const offset = readTrailingKeyOffset(row);
     const entry = { due, partition, offset, row, kind, key, isRemoved: false, isCandidate: false };
     this.#entries.set(row, entry);
     if (key === undefined) return;
@@ -186,7 +186,7 @@ export class KeyOrder implements RowWatcher {
     for (const [row, value] of rowsOf(retriesPrefix)) this.#add(row, "retry", value);
     for (const [row, value] of rowsOf(parkedPrefix)) this.#add(row, "parked", value);
     for (const [blocker] of rowsOf(blockersPrefix)) {
-      const row = deadLetterOfBlocker(blocker);
+      const row = blockerKeyToDeadLetterKey(blocker);
       this.#add(row, "dead", shard.tip.get(row));
     }
     this.#isStale = false;

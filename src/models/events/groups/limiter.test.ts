@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Sleeper } from "../timing/alarm.ts";
+import type { AlarmTarget } from "../timing/alarm.ts";
 import { EventEncoder } from "../messages/event-encoder.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import { GroupLimiter } from "./limiter.ts";
 
 /** Creates a limiter with a manual clock and a set of the keys that have parked events. */
 function limiterOf(limits: GroupLimits) {
-  const alarms = new Map<Sleeper, number>();
+  const alarms = new Map<AlarmTarget, number>();
   const state = { now: 0, opened: 0, parked: new Set<string>(), alarms };
   const limiter = new GroupLimiter(limits, {
     time: () => ({ now: state.now, wall: state.now }),

@@ -7,14 +7,14 @@ import type { Key } from "../../../base/key.ts";
 import { keyText, readKeyText } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Sleeper } from "../timing/alarm.ts";
-import { hashId1, hashId2 } from "../messages/event-list.ts";
-import { LimitGate, isStoredRate } from "./gate.ts";
+import type { AlarmTarget } from "../timing/alarm.ts";
+import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
+import { StartLimiter, isRatePersisted } from "./gate.ts";
 import { limitsPerKey } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { ClockReading } from "./rate-window.ts";
 import { prefixEnd } from "../topics/rows.ts";
-import { tagOf } from "../messages/tag-of.ts";
+import { readEventTag } from "../messages/tag-of.ts";
 
 /** The minimum number of per-key limiters at which the idle ones are discarded. */
 const SWEEP_GATES_MIN = 1024;
@@ -24,7 +24,7 @@ const KEY_CHARACTERS_MAX = 100;
 export interface LimiterHooks {
   time(): ClockReading;
   /** Calls `sleeper.wake()` at the monotonic time `at`. */
-  wakeAt(sleeper: Sleeper, at: number): void;
+  wakeAt(sleeper: AlarmTarget, at: number): void;
   /**
    * Returns whether events with this key were set aside (parked) because the key was at its limit.
    */
@@ -41,10 +41,10 @@ export class GroupLimiter {
   /** The keys with parked events that may have capacity again. `DeliveryPump` consumes this set. */
   readonly ready = new Set<string>();
   readonly #hooks: LimiterHooks;
-  readonly #whole: LimitGate;
+  readonly #whole: StartLimiter;
   #limits: GroupLimits;
   #tag: Buffer | undefined;
-  readonly #gates = new Map<string, LimitGate>();
+  readonly #gates = new Map<string, StartLimiter>();
   #gatesMax = SWEEP_GATES_MIN;
   /** The keys whose rows store() must write, or delete if their idle limiters were discarded. */
   readonly #unstored = new Set<string>();
@@ -57,7 +57,7 @@ export class GroupLimiter {
   constructor(limits: GroupLimits, hooks: LimiterHooks) {
     this.#limits = limits;
     this.#hooks = hooks;
-    this.#whole = new LimitGate(limits, () => hooks.onOpen());
+    this.#whole = new StartLimiter(limits, () => hooks.onOpen());
     this.#tag = tagBytes(limits);
   }
 
@@ -67,7 +67,7 @@ export class GroupLimiter {
 
   /** Whether starts must be stored before handlers get their events. */
   get storesStarts(): boolean {
-    return isStoredRate(this.#limits.rate) || isStoredRate(this.#limits.perKey?.rate);
+    return isRatePersisted(this.#limits.rate) || isRatePersisted(this.#limits.perKey?.rate);
   }
 
   /**
@@ -76,7 +76,7 @@ export class GroupLimiter {
   change(limits: GroupLimits): void {
     const { now } = this.#hooks.time();
     if (limits.perKey?.tag !== this.#limits.perKey?.tag) this.#gates.clear();
-    if (isStoredRate(limits.perKey?.rate) && !isStoredRate(this.#limits.perKey?.rate)) {
+    if (isRatePersisted(limits.perKey?.rate) && !isRatePersisted(this.#limits.perKey?.rate)) {
       for (const key of this.#gates.keys()) this.#unstored.add(key);
     }
     this.#limits = limits;
@@ -87,7 +87,7 @@ export class GroupLimiter {
 
   /** Returns the event's key for the per-key limits, or undefined if it has none. */
   keyOf(event: Uint8Array): string | undefined {
-    const value = this.#tag === undefined ? undefined : tagOf(event, this.#tag);
+    const value = this.#tag === undefined ? undefined : readEventTag(event, this.#tag);
     return value === undefined || value.length <= KEY_CHARACTERS_MAX ? value : shortened(value);
   }
 
@@ -193,7 +193,7 @@ export class GroupLimiter {
     const time = this.#hooks.time();
     const stale: Key[] = [];
     for (const rate of [this.#limits.rate, this.#limits.perKey?.rate]) {
-      if (rate === undefined || isStoredRate(rate)) continue;
+      if (rate === undefined || isRatePersisted(rate)) continue;
       this.#closedUntil = Math.max(this.#closedUntil, time.now + rate.perMs);
     }
     for (const [row, value] of view.range(prefix, prefixEnd(prefix))) {
@@ -214,7 +214,7 @@ export class GroupLimiter {
     return true;
   }
 
-  #capacityOf(gate: LimitGate): number {
+  #capacityOf(gate: StartLimiter): number {
     const { now } = this.#hooks.time();
     const room = gate.capacity(now);
     const opensAt = room > 0 ? Number.POSITIVE_INFINITY : gate.opensAt(now);
@@ -222,17 +222,17 @@ export class GroupLimiter {
     return room;
   }
 
-  #gate(key: string): LimitGate {
+  #gate(key: string): StartLimiter {
     let gate = this.#gates.get(key);
     if (gate !== undefined) return gate;
     if (this.#gates.size >= this.#gatesMax) this.#sweep();
-    gate = new LimitGate(limitsPerKey(this.#limits), () => this.recheckKey(key));
+    gate = new StartLimiter(limitsPerKey(this.#limits), () => this.recheckKey(key));
     this.#gates.set(key, gate);
     return gate;
   }
 
   #changed(key: string): void {
-    if (isStoredRate(this.#limits.perKey?.rate)) this.#unstored.add(key);
+    if (isRatePersisted(this.#limits.perKey?.rate)) this.#unstored.add(key);
   }
 
   #sweep(): void {
@@ -252,6 +252,6 @@ function tagBytes({ perKey }: GroupLimits): Buffer | undefined {
 
 function shortened(value: string): string {
   const bytes = Buffer.from(value, "utf8");
-  const hashes = [hashId1(bytes, 0, bytes.length), hashId2(bytes, 0, bytes.length)];
+  const hashes = [primaryIdHash(bytes, 0, bytes.length), secondaryIdHash(bytes, 0, bytes.length)];
   return `${value.slice(0, KEY_CHARACTERS_MAX)}…${hashes.join("")}`;
 }

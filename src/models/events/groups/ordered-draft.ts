@@ -7,20 +7,20 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { EventSource } from "../messages/stored-event.ts";
+import type { LocatedEventBytes } from "../messages/stored-event.ts";
 import { PARK_BATCH_BYTES_MAX, PARK_BATCH_EVENTS_MAX } from "./draft.ts";
 import type { DeliverySelection } from "./draft.ts";
 import type { GroupPartition } from "./group-partition.ts";
-import type { TakenRetry, TakenSpan } from "./group.ts";
-import type { KeyOrder } from "./key-order.ts";
+import type { DequeuedRetry, DequeuedEventRange } from "./group.ts";
+import type { KeyOrderIndex } from "./key-order.ts";
 import { rankPrecedes } from "./rank-heap.ts";
 import type { EventRank } from "./rank-heap.ts";
 import { readRetry } from "./retry-queue.ts";
 import type { FailedEvent } from "./retry.ts";
 
-export interface OrderedDraftSources {
+export interface OrderedDeliveryBuilderOptions {
   readonly shard: Shard;
-  readonly order: KeyOrder;
+  readonly order: KeyOrderIndex;
   /** `all` lists the group's partitions, and `own` the partitions that the member consumes. */
   readonly all: readonly GroupPartition[];
   readonly own: readonly GroupPartition[];
@@ -32,24 +32,27 @@ interface Queued extends EventRank {
   readonly at: GroupPartition;
 }
 
-export class OrderedDeliveryDraft implements DeliverySelection {
-  readonly events: EventSource[] = [];
-  readonly spans: TakenSpan[] = [];
-  readonly retries: TakenRetry[] = [];
+export class OrderedDeliveryBuilder implements DeliverySelection {
+  readonly events: LocatedEventBytes[] = [];
+  readonly spans: DequeuedEventRange[] = [];
+  readonly retries: DequeuedRetry[] = [];
   readonly keys: (string | undefined)[] = [];
-  readonly parked: { spans: TakenSpan[]; retries: TakenRetry[] } = { spans: [], retries: [] };
+  readonly parked: { spans: DequeuedEventRange[]; retries: DequeuedRetry[] } = {
+    spans: [],
+    retries: [],
+  };
   attempt = 1;
   /** The partition to wait for, because it may have earlier events that are not queued yet. */
   awaited: GroupPartition | undefined;
-  readonly #sources: OrderedDraftSources;
+  readonly #sources: OrderedDeliveryBuilderOptions;
   /**
-   * The keys of the events that were selected for parking, which `KeyOrder` does not know about
-   * yet.
+   * The keys of the events that were selected for parking, which `KeyOrderIndex` does not know
+   * about yet.
    */
   readonly #parkedKeys = new Set<string | undefined>();
   #parkedBytes = 0;
 
-  constructor(sources: OrderedDraftSources) {
+  constructor(sources: OrderedDeliveryBuilderOptions) {
     this.#sources = sources;
   }
 
@@ -175,14 +178,14 @@ export class OrderedDeliveryDraft implements DeliverySelection {
     this.#parkedBytes += event.length;
   }
 
-  #addRow(taken: TakenRetry, { event: bytes, createdAt, failures }: FailedEvent): void {
+  #addRow(taken: DequeuedRetry, { event: bytes, createdAt, failures }: FailedEvent): void {
     this.attempt = failures + 1;
     this.retries.push(taken);
     const place = { partition: taken.at.partition.number, offset: taken.retry.offset };
     this.#begin({ bytes, ...place, createdAt }, this.#sources.order.limiter.keyOf(bytes));
   }
 
-  #begin(event: EventSource, key: string | undefined): void {
+  #begin(event: LocatedEventBytes, key: string | undefined): void {
     this.events.push(event);
     this.keys.push(key);
     this.#sources.order.limiter.begin(key);

@@ -6,7 +6,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { GroupPartition } from "./group-partition.ts";
-import type { Group, TakenRetry, TakenSpan } from "./group.ts";
+import type { Group, DequeuedRetry, DequeuedEventRange } from "./group.ts";
 import { encodePosition } from "../topics/position.ts";
 import { readRetry } from "./retry-queue.ts";
 import type { FailedEvent } from "./retry.ts";
@@ -14,8 +14,8 @@ import { encodeFailedEvent } from "./retry.ts";
 
 /** The events that were taken out of the queues in order to be parked. */
 export interface EventsToPark {
-  readonly spans: readonly TakenSpan[];
-  readonly retries: readonly TakenRetry[];
+  readonly spans: readonly DequeuedEventRange[];
+  readonly retries: readonly DequeuedRetry[];
 }
 
 /** Parks the events in one operation. If the write fails, requeues them and throws. */

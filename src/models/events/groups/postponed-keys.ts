@@ -7,7 +7,12 @@ import type { Key } from "../../../base/key.ts";
 import { keyText, readKeyText } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { jsonValue, postponedKeysPrefix, prefixEnd, readJson } from "../topics/rows.ts";
+import {
+  encodeJsonRowValue,
+  postponedKeysPrefix,
+  prefixEnd,
+  decodeJsonRowValue,
+} from "../topics/rows.ts";
 
 const SWEEP_ROWS_MIN = 64;
 const SWEEP_DELETES_MAX = 1000;
@@ -24,7 +29,10 @@ export class PostponedKeys {
   load(view: ReadView): void {
     this.#times.clear();
     for (const [row, value] of view.range(this.#prefix, prefixEnd(this.#prefix))) {
-      this.#times.set(readKeyText(row, this.#prefix.length).text, readJson<number>(value));
+      this.#times.set(
+        readKeyText(row, this.#prefix.length).text,
+        decodeJsonRowValue<number>(value),
+      );
     }
   }
 
@@ -61,7 +69,7 @@ export class PostponedKeys {
   #set(tx: Transaction, key: string, until: number | undefined): void {
     const row = this.#prefix + keyText(key);
     if (until === undefined) tx.delete(row);
-    else tx.put(row, jsonValue(until));
+    else tx.put(row, encodeJsonRowValue(until));
     const before = this.until(key);
     this.#remember(key, until);
     tx.onUndone(() => this.#remember(key, before));

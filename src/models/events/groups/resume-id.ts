@@ -21,7 +21,7 @@
 import { SIP_HASH_BYTES, writeSipHash } from "../../../base/sip-hash.ts";
 
 /** The position up to which a partition's events were sent to a subscriber. */
-export interface SentPlace {
+export interface PartitionResumePosition {
   /** The sequence number after the last event that was sent. */
   readonly sequence: number;
   /** The lowest offset to deliver. Events with lower offsets are skipped. */
@@ -34,7 +34,7 @@ export interface ResumePosition {
   /** If true, the partitions are not consecutive: they share their keys and differ in priority. */
   readonly isOfKeys: boolean;
   /** The position in each partition, ordered by partition number. */
-  readonly partitions: readonly SentPlace[];
+  readonly partitions: readonly PartitionResumePosition[];
 }
 
 const NO_TOPIC = 0xffffffff;

@@ -3,16 +3,16 @@
  * may hold many large events, and the server rarely needs them again, so it reads them from the
  * store on demand.
  */
-import type { EventSource } from "../messages/stored-event.ts";
+import type { LocatedEventBytes } from "../messages/stored-event.ts";
 
-export class SentEvent implements EventSource {
+export class SentEvent implements LocatedEventBytes {
   readonly partition: number;
   readonly offset: number;
   readonly createdAt: number;
   readonly size: number;
-  readonly #read: (event: EventSource) => Uint8Array;
+  readonly #read: (event: LocatedEventBytes) => Uint8Array;
 
-  constructor(event: EventSource, read: (event: EventSource) => Uint8Array) {
+  constructor(event: LocatedEventBytes, read: (event: LocatedEventBytes) => Uint8Array) {
     this.partition = event.partition;
     this.offset = event.offset;
     this.createdAt = event.createdAt;

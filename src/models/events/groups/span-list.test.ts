@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SpanList } from "./span-list.ts";
+import { EventRangeList } from "./span-list.ts";
 
 /** Returns a list in which events 0 to 99 are queued. */
-function hundred(): SpanList {
-  const spans = new SpanList();
+function hundred(): EventRangeList {
+  const spans = new EventRangeList();
   const run = { sequence: 0, due: 5, offset: 1000, count: 100 };
   spans.append(run, { from: 0, to: 100, isLeftOut: false });
   return spans;
 }
 
-test("SpanList returns events in order, and requeued events first", () => {
+test("EventRangeList returns events in order, and requeued events first", () => {
   const spans = hundred();
   const first = spans.take(10);
   const second = spans.take(10);
@@ -24,7 +24,7 @@ test("SpanList returns events in order, and requeued events first", () => {
   assert.equal(spans.take(100), undefined);
 });
 
-test("SpanList.position() lists the unsettled events as gaps", () => {
+test("EventRangeList.position() lists the unsettled events as gaps", () => {
   const spans = hundred();
   const taken = [10, 10, 10].map((count) => spans.take(count));
   for (const span of [taken[0], taken[2]]) if (span !== undefined) spans.markSettled(span);
@@ -34,7 +34,7 @@ test("SpanList.position() lists the unsettled events as gaps", () => {
   assert.deepEqual([spans.sequence, spans.settledEvents], [10, 10]);
 });
 
-test("SpanList.shorten() leaves the rest of a span as it was", () => {
+test("EventRangeList.shorten() leaves the rest of a span as it was", () => {
   const spans = hundred();
   const span = spans.take(10);
   assert.ok(span !== undefined);
@@ -43,7 +43,7 @@ test("SpanList.shorten() leaves the rest of a span as it was", () => {
   assert.equal(spans.take(100)?.wasOut, false);
 });
 
-test("SpanList.find() and pick() see only the events between head and read", () => {
+test("EventRangeList.find() and pick() see only the events between head and read", () => {
   const spans = hundred();
   assert.equal(spans.find(99)?.sequence, 0);
   assert.equal(spans.find(100), undefined);

@@ -15,7 +15,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
-import type { UnsettledGap } from "../topics/position.ts";
+import type { UnfinishedSequenceRange } from "../topics/position.ts";
 
 type SpanState = "queued" | "out" | "settled";
 
@@ -23,7 +23,7 @@ type SpanState = "queued" | "out" | "settled";
  * A range of consecutive events of the fired log in the same state. Adjacent finished ("settled")
  * ranges may be merged.
  */
-export interface GroupSpan {
+export interface GroupEventRange {
   sequence: number;
   count: number;
   due: number;
@@ -33,15 +33,15 @@ export interface GroupSpan {
   state: SpanState;
   /** Whether the events were delivered before, and were requeued without being handled. */
   wasOut: boolean;
-  next: GroupSpan | undefined;
+  next: GroupEventRange | undefined;
 }
 
-export class SpanList {
+export class EventRangeList {
   /** The oldest unfinished range, and the newest range. */
-  #head: GroupSpan | undefined;
-  #tail: GroupSpan | undefined;
+  #head: GroupEventRange | undefined;
+  #tail: GroupEventRange | undefined;
   /** The starting point of the search for a queued range. No earlier range is queued. */
-  #queued: GroupSpan | undefined;
+  #queued: GroupEventRange | undefined;
   #queuedEvents = 0;
   #outEvents = 0;
   /** The number of finished ranges after the head, and the number of their events. */
@@ -92,12 +92,12 @@ export class SpanList {
   }
 
   /** Yields the ranges in order, starting at the head. */
-  *[Symbol.iterator](): Iterator<GroupSpan> {
+  *[Symbol.iterator](): Iterator<GroupEventRange> {
     for (let span = this.#head; span !== undefined; span = span.next) yield span;
   }
 
   /** Returns the first queued range, which take() would use next. */
-  firstQueued(): GroupSpan | undefined {
+  firstQueued(): GroupEventRange | undefined {
     let span = this.#queued;
     while (span !== undefined && span.state !== "queued") span = span.next;
     return (this.#queued = span);
@@ -107,7 +107,7 @@ export class SpanList {
    * Takes up to `countMax` events from the front of the queue, as one range in the state "out"
    * (delivered).
    */
-  take(countMax: number): GroupSpan | undefined {
+  take(countMax: number): GroupEventRange | undefined {
     const span = this.firstQueued();
     if (span === undefined) return undefined;
     if (span.count > countMax) this.#split(span, countMax);
@@ -116,26 +116,26 @@ export class SpanList {
   }
 
   /** Takes the event at `sequence` out of the queue. Returns undefined if it is not queued. */
-  pick(sequence: number): GroupSpan | undefined {
+  pick(sequence: number): GroupEventRange | undefined {
     let span = this.find(sequence);
     if (span?.state !== "queued") return undefined;
     if (span.sequence < sequence) {
       this.#split(span, sequence - span.sequence);
-      span = span.next as GroupSpan;
+      span = span.next as GroupEventRange;
     }
     if (span.count > 1) this.#split(span, 1);
     return this.#putOut(span);
   }
 
   /** Returns the range that contains `sequence`, if it is in the list. */
-  find(sequence: number): GroupSpan | undefined {
+  find(sequence: number): GroupEventRange | undefined {
     let span = this.#head;
     while (span !== undefined && span.sequence + span.count <= sequence) span = span.next;
     return span !== undefined && span.sequence <= sequence ? span : undefined;
   }
 
   /** Returns a range of delivered events to the queue. */
-  giveBack(span: GroupSpan): void {
+  giveBack(span: GroupEventRange): void {
     assert(span.state === "out", "Only a span in progress can be requeued");
     span.state = "queued";
     span.wasOut = true;
@@ -145,15 +145,15 @@ export class SpanList {
   }
 
   /** Undoes take() for all but the first `count` events of the range. */
-  shorten(span: GroupSpan, count: number): void {
+  shorten(span: GroupEventRange, count: number): void {
     const { wasOut } = span;
     if (count > 0) this.#split(span, count);
-    const rest = count > 0 ? (span.next as GroupSpan) : span;
+    const rest = count > 0 ? (span.next as GroupEventRange) : span;
     this.giveBack(rest);
     rest.wasOut = wasOut;
   }
 
-  markSettled(span: GroupSpan): void {
+  markSettled(span: GroupEventRange): void {
     assert(span.state === "out", "Only a span that is out can be settled");
     span.state = "settled";
     this.#settledSpans++;
@@ -162,7 +162,7 @@ export class SpanList {
   }
 
   /** Undoes markSettled() after the operation that was to store the outcome failed. */
-  unmarkSettled(span: GroupSpan): void {
+  unmarkSettled(span: GroupEventRange): void {
     span.state = "out";
     this.#settledSpans--;
     this.#settledEvents -= span.count;
@@ -176,9 +176,9 @@ export class SpanList {
   position(): {
     readonly sequence: number;
     readonly offset: number;
-    readonly gaps: UnsettledGap[];
+    readonly gaps: UnfinishedSequenceRange[];
   } {
-    const gaps: UnsettledGap[] = [];
+    const gaps: UnfinishedSequenceRange[] = [];
     let sequence = this.#sequence;
     let offset = this.#offset;
     let left = this.#settledSpans;
@@ -249,14 +249,14 @@ export class SpanList {
     this.#push({ ...place, state: "settled", wasOut: false, next: undefined });
   }
 
-  #putOut(span: GroupSpan): GroupSpan {
+  #putOut(span: GroupEventRange): GroupEventRange {
     span.state = "out";
     this.#queuedEvents -= span.count;
     this.#outEvents += span.count;
     return span;
   }
 
-  #push(span: GroupSpan): void {
+  #push(span: GroupEventRange): void {
     assert(span.sequence === this.#read, "Spans must follow each other without a hole");
     this.#read += span.count;
     const last = this.#tail;
@@ -276,10 +276,10 @@ export class SpanList {
     }
   }
 
-  #split(span: GroupSpan, count: number): void {
+  #split(span: GroupEventRange, count: number): void {
     assert(count > 0 && count < span.count, "A span must be split inside");
     // List the fields explicitly: this runs for nearly every event, and V8 needs one object shape.
-    const rest: GroupSpan = {
+    const rest: GroupEventRange = {
       sequence: span.sequence + count,
       count: span.count - count,
       due: span.due,
@@ -299,7 +299,7 @@ export class SpanList {
    * Merges the directly following finished ranges into `span`. Returns their count, including
    * `span`.
    */
-  #merge(span: GroupSpan): number {
+  #merge(span: GroupEventRange): number {
     let merged = 1;
     while (span.next !== undefined && span.next.state === "settled") {
       const { next } = span;

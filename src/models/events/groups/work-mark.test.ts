@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NO_SEQUENCE } from "./delivery-id.ts";
-import { WORK_MARK_BYTES, decodeWorkMark, encodeWorkMark, workMarkState } from "./work-mark.ts";
-import type { WorkMark } from "./work-mark.ts";
+import {
+  BYTES_PER_CRASH_MARKER,
+  decodeCrashMarker,
+  encodeCrashMarker,
+  crashMarkerState,
+} from "./work-mark.ts";
+import type { CrashMarker } from "./work-mark.ts";
 
-const first: WorkMark = {
+const first: CrashMarker = {
   topicId: 1,
   groupId: 2,
   moves: 3,
@@ -13,12 +18,12 @@ const first: WorkMark = {
   offset: 6,
   attempt: 1,
   serial: 7,
-  fate: workMarkState.inWork,
+  fate: crashMarkerState.inWork,
   needs: 0,
   before: 0,
   beforeNeeds: 0,
 };
-const largest: WorkMark = {
+const largest: CrashMarker = {
   topicId: 0xffffffff,
   groupId: 0xffffffff,
   moves: 0xffff,
@@ -27,35 +32,42 @@ const largest: WorkMark = {
   offset: 0xffffffffffff,
   attempt: 0xffffffff,
   serial: 0xffffffffffff,
-  fate: workMarkState.postponed,
+  fate: crashMarkerState.postponed,
   needs: 0xffffffffffff,
   before: 0xffffffffffff,
   beforeNeeds: 0xffffffffffff,
 };
 
-function encoded(mark: WorkMark): Buffer {
-  return Buffer.from(encodeWorkMark(mark));
+function encoded(mark: CrashMarker): Buffer {
+  return Buffer.from(encodeCrashMarker(mark));
 }
 
-test("decodeWorkMark() reads what encodeWorkMark() wrote", () => {
-  for (const mark of [first, largest]) assert.deepEqual(decodeWorkMark(encoded(mark)), mark);
+test("decodeCrashMarker() reads what encodeCrashMarker() wrote", () => {
+  for (const mark of [first, largest]) assert.deepEqual(decodeCrashMarker(encoded(mark)), mark);
 });
 
-test("decodeWorkMark() finds no mark in zeros or in truncated bytes", () => {
-  assert.equal(decodeWorkMark(Buffer.alloc(WORK_MARK_BYTES)), undefined);
-  assert.equal(decodeWorkMark(encoded(first).subarray(0, WORK_MARK_BYTES - 1)), undefined);
-  assert.equal(decodeWorkMark(Buffer.alloc(0)), undefined);
+test("decodeCrashMarker() finds no mark in zeros or in truncated bytes", () => {
+  assert.equal(decodeCrashMarker(Buffer.alloc(BYTES_PER_CRASH_MARKER)), undefined);
+  assert.equal(
+    decodeCrashMarker(encoded(first).subarray(0, BYTES_PER_CRASH_MARKER - 1)),
+    undefined,
+  );
+  assert.equal(decodeCrashMarker(Buffer.alloc(0)), undefined);
 });
 
-test("decodeWorkMark() detects each flipped bit and each wrong word", () => {
+test("decodeCrashMarker() detects each flipped bit and each wrong word", () => {
   for (const mark of [first, largest]) {
-    for (let bit = 0; bit < 8 * WORK_MARK_BYTES; bit++) {
+    for (let bit = 0; bit < 8 * BYTES_PER_CRASH_MARKER; bit++) {
       const bytes = encoded(mark);
       bytes.writeUInt8(bytes.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
-      assert.equal(decodeWorkMark(bytes), undefined, `bit ${bit}`);
+      assert.equal(decodeCrashMarker(bytes), undefined, `bit ${bit}`);
     }
   }
-  for (let at = 0; at < WORK_MARK_BYTES; at += 4) {
-    assert.equal(decodeWorkMark(encoded(first).fill("x", at, at + 4)), undefined, `word at ${at}`);
+  for (let at = 0; at < BYTES_PER_CRASH_MARKER; at += 4) {
+    assert.equal(
+      decodeCrashMarker(encoded(first).fill("x", at, at + 4)),
+      undefined,
+      `word at ${at}`,
+    );
   }
 });

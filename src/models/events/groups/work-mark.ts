@@ -21,14 +21,14 @@
  */
 import type { DeliveryIdFields } from "./delivery-id.ts";
 
-export const WORK_MARK_BYTES = 64;
+export const BYTES_PER_CRASH_MARKER = 64;
 
-export const workMarkState = { inWork: 0, acknowledged: 1, postponed: 2 } as const;
-export type WorkMarkState = (typeof workMarkState)[keyof typeof workMarkState];
+export const crashMarkerState = { inWork: 0, acknowledged: 1, postponed: 2 } as const;
+export type CrashMarkerState = (typeof crashMarkerState)[keyof typeof crashMarkerState];
 
-export interface WorkMark extends DeliveryIdFields {
+export interface CrashMarker extends DeliveryIdFields {
   readonly attempt: number;
-  fate: WorkMarkState;
+  fate: CrashMarkerState;
   needs: number;
   /**
    * The serial number of the crash marker whose event the same handler acknowledged just before, or
@@ -42,7 +42,7 @@ export interface WorkMark extends DeliveryIdFields {
  * A crash marker (the record of an event that a handler has started) that this process wrote, with
  * its in-memory state. See work-mark-file.ts.
  */
-export interface ActiveWorkMark extends WorkMark {
+export interface TrackedCrashMarker extends CrashMarker {
   /** The marker's index among the fixed-size records of the file. */
   readonly place: number;
   /** The value of Shard.written when the handler started the event. */
@@ -55,13 +55,13 @@ export interface ActiveWorkMark extends WorkMark {
 }
 
 /** A shared scratch buffer. Writing words takes 20 ns per marker; Buffer's methods take 400 ns. */
-const words = new Int32Array(WORK_MARK_BYTES / 4);
+const words = new Int32Array(BYTES_PER_CRASH_MARKER / 4);
 const bytes = Buffer.from(words.buffer);
 const U32 = 2 ** 32;
 const U16 = 2 ** 16;
 
 /** Encodes a crash marker. The returned buffer is valid until the next call. */
-export function encodeWorkMark(mark: WorkMark): Buffer {
+export function encodeCrashMarker(mark: CrashMarker): Buffer {
   words[1] = mark.topicId;
   words[2] = mark.groupId;
   words[3] = (mark.moves & 0xffff) | (mark.partition << 16);
@@ -84,9 +84,9 @@ export function encodeWorkMark(mark: WorkMark): Buffer {
 /**
  * Decodes the crash marker at the start of `from`. Returns undefined if it is absent or damaged.
  */
-export function decodeWorkMark(from: Uint8Array): WorkMark | undefined {
-  if (from.length < WORK_MARK_BYTES) return undefined;
-  bytes.set(from.subarray(0, WORK_MARK_BYTES));
+export function decodeCrashMarker(from: Uint8Array): CrashMarker | undefined {
+  if (from.length < BYTES_PER_CRASH_MARKER) return undefined;
+  bytes.set(from.subarray(0, BYTES_PER_CRASH_MARKER));
   if (words[0] !== checksumOfWords()) return undefined;
   return {
     topicId: word(1),
@@ -97,7 +97,7 @@ export function decodeWorkMark(from: Uint8Array): WorkMark | undefined {
     offset: (word(5) >>> 16) + word(6) * U16,
     attempt: word(7),
     serial: word(8) + (word(9) % U16) * U32,
-    fate: (word(9) >>> 16) as WorkMarkState,
+    fate: (word(9) >>> 16) as CrashMarkerState,
     needs: word(10) + (word(11) % U16) * U32,
     before: (word(11) >>> 16) + word(12) * U16,
     beforeNeeds: word(13) + word(14) * U32,

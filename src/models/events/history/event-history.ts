@@ -5,7 +5,7 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { Delivery, TakenSpan } from "../groups/group.ts";
+import type { Delivery, DequeuedEventRange } from "../groups/group.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
 import type { AttemptNote, EventWithNote, HistoryRecorder } from "../topics/note.ts";
 import { HistoryRows } from "./note-rows.ts";
@@ -51,7 +51,7 @@ export class EventHistory implements HistoryRecorder {
   }
 
   /** Records, in memory only, that a range of events was acknowledged at its first attempt. */
-  acknowledged(tx: Transaction, delivery: Delivery, { at, span }: TakenSpan): void {
+  acknowledged(tx: Transaction, delivery: Delivery, { at, span }: DequeuedEventRange): void {
     const { group, member } = delivery;
     const { offset, count } = span;
     const { partition } = at;

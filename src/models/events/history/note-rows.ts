@@ -10,7 +10,12 @@ import type { Key } from "../../../base/key.ts";
 import { keyText, keyU16, keyU48, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { jsonValue, notesPrefix, prefixEnd, readJson } from "../topics/rows.ts";
+import {
+  encodeJsonRowValue,
+  topicHistoryNotesPrefix,
+  prefixEnd,
+  decodeJsonRowValue,
+} from "../topics/rows.ts";
 import type { HistoryNote, TimedHistoryNote } from "../topics/note.ts";
 
 const DAY_MS = 86_400_000;
@@ -51,8 +56,8 @@ export class HistoryRows {
     const time = tx.now;
     const number = time === this.#last.time ? (this.#last.number + 1) & 0xffff : 0;
     this.#last = { time, number };
-    const generation = notesPrefix(topic.id) + keyU48(newest.begunAt);
-    tx.put(generation + idKey + keyU48(time) + keyU16(number), jsonValue(note));
+    const generation = topicHistoryNotesPrefix(topic.id) + keyU48(newest.begunAt);
+    tx.put(generation + idKey + keyU48(time) + keyU16(number), encodeJsonRowValue(note));
   }
 
   /** Returns up to `limit` of the newest notes about the id, oldest first. */
@@ -63,10 +68,13 @@ export class HistoryRows {
   ): TimedHistoryNote[] {
     const notes: TimedHistoryNote[] = [];
     for (const begunAt of generationsOf(view, topic).toReversed()) {
-      const prefix = notesPrefix(topic.id) + keyU48(begunAt) + keyText(id);
+      const prefix = topicHistoryNotesPrefix(topic.id) + keyU48(begunAt) + keyText(id);
       const newest = { reverse: true, limit: limit - notes.length };
       for (const [key, value] of view.range(prefix, prefixEnd(prefix), newest)) {
-        notes.push({ time: readKeyU48(key, prefix.length), ...readJson<HistoryNote>(value) });
+        notes.push({
+          time: readKeyU48(key, prefix.length),
+          ...decodeJsonRowValue<HistoryNote>(value),
+        });
       }
       if (notes.length >= limit) break;
     }
@@ -102,7 +110,7 @@ export class HistoryRows {
 }
 
 function deleteBefore(tx: Transaction, topic: TopicIdentity, begunAt: number): void {
-  const prefix: Key = notesPrefix(topic.id);
+  const prefix: Key = topicHistoryNotesPrefix(topic.id);
   tx.deleteRange(prefix, prefix + keyU48(begunAt));
 }
 
@@ -117,7 +125,7 @@ function generationsOf(view: ReadView, topic: TopicIdentity): number[] {
 }
 
 function generationFrom(view: ReadView, topic: TopicIdentity, time: number): number | undefined {
-  const prefix = notesPrefix(topic.id);
+  const prefix = topicHistoryNotesPrefix(topic.id);
   const [row] = view.range(prefix + keyU48(time), prefixEnd(prefix), { limit: 1 });
   return row && readKeyU48(row[0], prefix.length);
 }

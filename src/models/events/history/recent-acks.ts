@@ -14,7 +14,7 @@ const RING_SPANS = 65_536;
  */
 const FIELDS = 6;
 
-export interface AcknowledgedSpan {
+export interface AcknowledgedRange {
   readonly groupId: number;
   readonly partition: number;
   readonly offset: number;
@@ -30,7 +30,7 @@ export class RecentAcks {
   readonly #members: (string | undefined)[] = [];
   #count = 0;
 
-  add(span: AcknowledgedSpan): void {
+  add(span: AcknowledgedRange): void {
     const numbers = (this.#numbers ??= new Float64Array(RING_SPANS * FIELDS));
     const slot = this.#count++ % RING_SPANS;
     const at = slot * FIELDS;

@@ -8,7 +8,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
 import type { Block } from "../topics/block.ts";
 import { findBlock } from "../topics/lookup.ts";
-import type { Partition, PartitionOwner } from "../topics/partition.ts";
+import type { Partition, PartitionTopic } from "../topics/partition.ts";
 import type { TimedHistoryNote } from "../topics/note.ts";
 
 /** The maximum number of notices per second for one topic. */
@@ -37,19 +37,19 @@ interface WatchedTopic {
 export class TopicWatchers {
   readonly #shard: Shard;
   readonly #clock: Clock;
-  readonly #topics = new Map<PartitionOwner, WatchedTopic>();
+  readonly #topics = new Map<PartitionTopic, WatchedTopic>();
 
   constructor(shard: Shard, clock: Clock) {
     this.#shard = shard;
     this.#clock = clock;
   }
 
-  has(topic: PartitionOwner): boolean {
+  has(topic: PartitionTopic): boolean {
     return this.#topics.has(topic);
   }
 
   /** Adds a watcher, and returns a function that removes it. */
-  add(topic: PartitionOwner, watcher: EventWatcher): () => void {
+  add(topic: PartitionTopic, watcher: EventWatcher): () => void {
     const fresh = { watchers: new Set<EventWatcher>(), secondFrom: 0, told: 0, skipped: 0 };
     const watched = this.#topics.get(topic) ?? fresh;
     this.#topics.set(topic, watched);
@@ -62,7 +62,7 @@ export class TopicWatchers {
   }
 
   /** Ends the watchers of a topic, or of all topics if none is given. */
-  end(topic?: PartitionOwner): void {
+  end(topic?: PartitionTopic): void {
     for (const [each, { watchers }] of this.#topics) {
       if (topic !== undefined && each !== topic) continue;
       this.#topics.delete(each);
@@ -72,7 +72,7 @@ export class TopicWatchers {
     }
   }
 
-  notify(topic: PartitionOwner, notice: WatchNotice): void {
+  notify(topic: PartitionTopic, notice: WatchNotice): void {
     const watched = this.#topics.get(topic);
     if (watched !== undefined && this.#take(watched, 1) === 1) send(watched, notice);
   }

@@ -5,7 +5,7 @@
  */
 import type { ErrorCode } from "../../../base/errors.ts";
 
-export const eventError = {
+export const eventErrorNumber = {
   none: 0,
   idMissing: 1,
   idTooLong: 2,
@@ -54,7 +54,7 @@ const messages: readonly string[] = [
 
 /** Returns the error code for an error number. Only a payload, which can be split, is TOO_LARGE. */
 export function eventErrorCode(error: number): ErrorCode {
-  return error === eventError.payloadTooLarge ? "TOO_LARGE" : "INVALID_ARGUMENT";
+  return error === eventErrorNumber.payloadTooLarge ? "TOO_LARGE" : "INVALID_ARGUMENT";
 }
 
 /** Returns the message for an error number other than `none`. */

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
 import type { EventFields } from "./event-encoder.ts";
-import { eventError, eventErrorMessage } from "./event-error.ts";
-import { BATCH_EVENTS_MAX, EventList, hashId1 } from "./event-list.ts";
+import { eventErrorNumber, eventErrorMessage } from "./event-error.ts";
+import { BATCH_EVENTS_MAX, EventList, primaryIdHash } from "./event-list.ts";
 
 const good: EventFields = { topic: "t", id: "i", at: 1, payload: "p" };
 
@@ -145,14 +145,14 @@ test("EventList carries no state over from the previous event", () => {
   ];
   list.encodeAll(events);
   const key = Buffer.from("k");
-  assert.equal(list.placement[0], hashId1(key, 0, 1));
+  assert.equal(list.placement[0], primaryIdHash(key, 0, 1));
   assert.equal(list.placement[1], list.hash1[1]);
   const first = [...list.hash2.subarray(0, 2)];
   list.encodeAll(events.toReversed());
   assert.deepEqual([...list.hash2.subarray(0, 2)], first.toReversed());
 });
 
-test("hashId1 is FNV-1a of 32 bits, which decides the partition", () => {
+test("primaryIdHash is FNV-1a of 32 bits, which decides the partition", () => {
   // These values are from the published FNV-1a test vectors.
   for (const [text, hash] of [
     ["", 0x811c9dc5],
@@ -160,7 +160,7 @@ test("hashId1 is FNV-1a of 32 bits, which decides the partition", () => {
     ["foobar", 0xbf9cf968],
   ] as const) {
     const bytes = Buffer.from(text);
-    assert.equal(hashId1(bytes, 0, bytes.length), hash, text);
+    assert.equal(primaryIdHash(bytes, 0, bytes.length), hash, text);
   }
 });
 
@@ -169,7 +169,7 @@ test("EventList partitions by meta.partition_key, however the entry is encoded",
   const key = encodeBytesField(1, "partition_key");
   const value = encodeBytesField(2, "customer");
   const bytes = Buffer.from("customer");
-  const placed = hashId1(bytes, 0, bytes.length);
+  const placed = primaryIdHash(bytes, 0, bytes.length);
   const list = new EventList();
   for (const [name, field] of [
     ["usual", entry(key, value)],
@@ -205,7 +205,7 @@ test("EventList.encodeAll() rejects fields of the wrong type", () => {
   ];
   for (const event of bad) {
     list.encodeAll([good, event as EventFields, good]);
-    assert.deepEqual([...list.error.subarray(0, 3)], [0, eventError.malformed, 0]);
+    assert.deepEqual([...list.error.subarray(0, 3)], [0, eventErrorNumber.malformed, 0]);
     assert.match(list.refusal(1, event as EventFields).message, /^Event .*must be /);
   }
 });

@@ -22,7 +22,7 @@ import {
   PAYLOAD_BYTES_MAX,
   PRIORITY_MAX,
   TOPIC_CHARACTERS_MAX,
-  eventError,
+  eventErrorNumber,
   eventErrorCode,
   eventErrorMessage,
 } from "./event-error.ts";
@@ -41,14 +41,17 @@ const partitionKeyBytes = Buffer.from("partition_key", "latin1");
 /**
  * Returns the 32-bit FNV-1a hash of bytes[start … end), which also selects an event's partition.
  */
-export function hashId1(bytes: Uint8Array, start: number, end: number): number {
+export function primaryIdHash(bytes: Uint8Array, start: number, end: number): number {
   let hash = FNV_OFFSET;
   for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), FNV_PRIME);
   return hash >>> 0;
 }
 
-/** Returns a second hash that is independent of hashId1(): one multiply and one shift per byte. */
-export function hashId2(bytes: Uint8Array, start: number, end: number): number {
+/**
+ * Returns a second hash that is independent of primaryIdHash(): one multiply and one shift per
+ * byte.
+ */
+export function secondaryIdHash(bytes: Uint8Array, start: number, end: number): number {
   let hash = 0x9747b28c ^ (end - start);
   for (let at = start; at < end; at++) {
     hash = Math.imul(hash ^ (bytes[at] as number), 0x5bd1e995);
@@ -177,7 +180,7 @@ export class EventList {
 
   #setMalformed(i: number, thrown: unknown): void {
     if (!isCronosError(thrown, "INVALID_ARGUMENT")) throw thrown;
-    this.error[i] = eventError.malformed;
+    this.error[i] = eventErrorNumber.malformed;
     this.#malformed.set(i, thrown);
   }
 
@@ -250,15 +253,15 @@ export class EventList {
     const idStart = this.idStart[i] as number;
     const idEnd = this.idEnd[i] as number;
     this.error[i] = this.#errorOf(i);
-    if (this.error[i] !== eventError.none) return;
+    if (this.error[i] !== eventErrorNumber.none) return;
     this.priority[i] = this.#priority;
-    const hash = hashId1(this.bytes, idStart, idEnd);
+    const hash = primaryIdHash(this.bytes, idStart, idEnd);
     this.hash1[i] = hash;
-    this.hash2[i] = hashId2(this.bytes, idStart, idEnd);
+    this.hash2[i] = secondaryIdHash(this.bytes, idStart, idEnd);
     this.hasPartitionKey[i] = this.#partitionKeyStart >= 0 ? 1 : 0;
     this.placement[i] =
       this.#partitionKeyStart >= 0
-        ? hashId1(this.bytes, this.#partitionKeyStart, this.#partitionKeyEnd)
+        ? primaryIdHash(this.bytes, this.#partitionKeyStart, this.#partitionKeyEnd)
         : hash;
   }
 
@@ -269,21 +272,22 @@ export class EventList {
     const topicEnd = this.topicEnd[i] as number;
     const at = this.at[i] as number;
     const payload = this.#payloadBytes;
-    if (idEnd === idStart) return eventError.idMissing;
-    if (!(at > 0)) return eventError.atMissing;
-    if (looksLikeSeconds(at, this.#now)) return eventError.atInSeconds;
-    if (Math.abs(this.#priority) > PRIORITY_MAX) return eventError.priorityWrong;
-    if (payload === 0) return eventError.payloadMissing;
-    if (topicEnd === topicStart) return eventError.topicMissing;
-    if (payload > PAYLOAD_BYTES_MAX) return eventError.payloadTooLarge;
-    if (at > keyU48Max) return eventError.atTooFar;
-    if (this.#isLonger(idStart, idEnd, ID_CHARACTERS_MAX)) return eventError.idTooLong;
-    if (this.#isLonger(topicStart, topicEnd, TOPIC_CHARACTERS_MAX)) return eventError.topicTooLong;
+    if (idEnd === idStart) return eventErrorNumber.idMissing;
+    if (!(at > 0)) return eventErrorNumber.atMissing;
+    if (looksLikeSeconds(at, this.#now)) return eventErrorNumber.atInSeconds;
+    if (Math.abs(this.#priority) > PRIORITY_MAX) return eventErrorNumber.priorityWrong;
+    if (payload === 0) return eventErrorNumber.payloadMissing;
+    if (topicEnd === topicStart) return eventErrorNumber.topicMissing;
+    if (payload > PAYLOAD_BYTES_MAX) return eventErrorNumber.payloadTooLarge;
+    if (at > keyU48Max) return eventErrorNumber.atTooFar;
+    if (this.#isLonger(idStart, idEnd, ID_CHARACTERS_MAX)) return eventErrorNumber.idTooLong;
+    if (this.#isLonger(topicStart, topicEnd, TOPIC_CHARACTERS_MAX))
+      return eventErrorNumber.topicTooLong;
     const size = (this.end[i] as number) - (this.start[i] as number);
-    if (size - payload > META_BYTES_MAX) return eventError.metaTooLarge;
+    if (size - payload > META_BYTES_MAX) return eventErrorNumber.metaTooLarge;
     this.#checkText(idStart, idEnd);
     this.#checkText(topicStart, topicEnd);
-    return this.#isText ? eventError.none : eventError.textInvalid;
+    return this.#isText ? eventErrorNumber.none : eventErrorNumber.textInvalid;
   }
 
   #isLonger(start: number, end: number, charactersMax: number): boolean {

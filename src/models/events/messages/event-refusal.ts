@@ -11,11 +11,11 @@ import {
   PAYLOAD_BYTES_MAX,
   PRIORITY_MAX,
   TOPIC_CHARACTERS_MAX,
-  eventError,
+  eventErrorNumber,
   eventErrorCode,
   eventErrorMessage,
 } from "./event-error.ts";
-import { millisecondsExpected } from "./time-in-seconds.ts";
+import { expectedMillisecondsText } from "./time-in-seconds.ts";
 
 interface Rule {
   readonly field: keyof EventFields;
@@ -39,47 +39,47 @@ const topicLength: Rule = {
 };
 
 const rules: Readonly<Record<number, Rule>> = {
-  [eventError.idMissing]: idLength,
-  [eventError.idTooLong]: idLength,
-  [eventError.topicMissing]: topicLength,
-  [eventError.topicTooLong]: topicLength,
-  [eventError.atMissing]: {
+  [eventErrorNumber.idMissing]: idLength,
+  [eventErrorNumber.idTooLong]: idLength,
+  [eventErrorNumber.topicMissing]: topicLength,
+  [eventErrorNumber.topicTooLong]: topicLength,
+  [eventErrorNumber.atMissing]: {
     field: "at",
     verb: "be",
     expected: "Unix milliseconds, 1 or more",
     got: ({ at = NaN }) => at,
   },
-  [eventError.atTooFar]: {
+  [eventErrorNumber.atTooFar]: {
     field: "at",
     verb: "be",
     expected: "Unix milliseconds before the year 10889, not micro- or nanoseconds",
     got: ({ at = NaN }) => at,
   },
-  [eventError.atInSeconds]: {
+  [eventErrorNumber.atInSeconds]: {
     field: "at",
     verb: "be",
-    expected: millisecondsExpected,
+    expected: expectedMillisecondsText,
     got: ({ at = NaN }) => at,
   },
-  [eventError.priorityWrong]: {
+  [eventErrorNumber.priorityWrong]: {
     field: "priority",
     verb: "be",
     expected: `an integer from -${PRIORITY_MAX} to ${PRIORITY_MAX}`,
     got: ({ priority = 0 }) => priority,
   },
-  [eventError.payloadMissing]: {
+  [eventErrorNumber.payloadMissing]: {
     field: "payload",
     verb: "have",
     expected: "1 byte or more",
     got: () => 0,
   },
-  [eventError.payloadTooLarge]: {
+  [eventErrorNumber.payloadTooLarge]: {
     field: "payload",
     verb: "have",
     expected: `at most ${PAYLOAD_BYTES_MAX} bytes`,
     got: ({ payload }) => Buffer.byteLength(stringifyIfNumber(payload)),
   },
-  [eventError.metaTooLarge]: {
+  [eventErrorNumber.metaTooLarge]: {
     field: "meta",
     verb: "have",
     expected: `at most ${META_BYTES_MAX} bytes, together with id and topic`,
@@ -95,9 +95,9 @@ const rules: Readonly<Record<number, Rule>> = {
  * transaction as other exceeded limits do.
  */
 const limits: ReadonlySet<number> = new Set([
-  eventError.idTooLong,
-  eventError.topicTooLong,
-  eventError.metaTooLarge,
+  eventErrorNumber.idTooLong,
+  eventErrorNumber.topicTooLong,
+  eventErrorNumber.metaTooLarge,
 ]);
 
 /** Returns the error that corresponds to the error number of an event with well-typed fields. */

@@ -6,7 +6,7 @@ import { must } from "../../../base/assert.ts";
 import type { CronosError } from "../../../base/errors.ts";
 import { invalidArgument, describeValidNames } from "../../../base/invalid-argument.ts";
 import type { Random } from "../../../ports/random.ts";
-import { tagOf } from "./tag-of.ts";
+import { readEventTag } from "./tag-of.ts";
 
 export const RETRY_TAG = "cronos.retry";
 const retryTagBytes = Buffer.from(RETRY_TAG);
@@ -50,7 +50,7 @@ const rules = new Map<string, readonly [string, (value: unknown) => boolean]>([
 ]);
 
 /** Returns an error if the value is not a valid retry policy, and undefined otherwise. */
-export function retryPolicyError(policy: unknown, field: string): CronosError | undefined {
+export function findRetryPolicyError(policy: unknown, field: string): CronosError | undefined {
   if (typeof policy !== "object" || policy === null || Array.isArray(policy)) {
     return invalidArgument(field, policy, `an object with ${[...rules.keys()].join(", ")}`);
   }
@@ -74,7 +74,10 @@ export function parseRetryPolicy(text: string | undefined): Retry | undefined {
   if (last?.text === text) return last.policy;
   try {
     const policy: unknown = JSON.parse(text);
-    last = { text, policy: retryPolicyError(policy, RETRY_TAG) ? undefined : (policy as Retry) };
+    last = {
+      text,
+      policy: findRetryPolicyError(policy, RETRY_TAG) ? undefined : (policy as Retry),
+    };
   } catch {
     last = { text, policy: undefined };
   }
@@ -83,11 +86,11 @@ export function parseRetryPolicy(text: string | undefined): Retry | undefined {
 
 /** Returns the retry policy of an encoded event, if it has one. */
 export function retryPolicyOfEvent(event: Uint8Array): Retry | undefined {
-  return parseRetryPolicy(tagOf(event, retryTagBytes));
+  return parseRetryPolicy(readEventTag(event, retryTagBytes));
 }
 
 /** Returns the delay before the next attempt, after the given number of failures. */
-export function backoffOf(
+export function computeBackoffMs(
   policy: Retry,
   failure: { readonly failures: number; readonly defaultMs: number },
   random: Pick<Random, "next">,

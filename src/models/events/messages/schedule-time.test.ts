@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
-import { scheduleTime, withScheduleTime } from "./schedule-time.ts";
+import { readScheduleTime, withScheduleTime } from "./schedule-time.ts";
 
 const id = encodeBytesField(1, "id");
 const payload = encodeBytesField(3, "payload");
@@ -18,12 +18,12 @@ for (const [name, before, after] of cases) {
   test(`withScheduleTime() with an earlier time ${name}`, () => {
     const moved = withScheduleTime(Buffer.concat(before), 9);
     assert.deepEqual(moved, Buffer.concat(after));
-    assert.equal(scheduleTime(moved, 0, moved.length), 9);
+    assert.equal(readScheduleTime(moved, 0, moved.length), 9);
   });
 }
 
-test("scheduleTime() returns the event's last time field and ignores neighbouring events", () => {
+test("readScheduleTime() returns the event's last time field and ignores neighbouring events", () => {
   const event = Buffer.concat([id, at(5), payload, at(2 ** 47)]);
   const bytes = Buffer.concat([at(1), event, at(2)]);
-  assert.equal(scheduleTime(bytes, 2, 2 + event.length), 2 ** 47);
+  assert.equal(readScheduleTime(bytes, 2, 2 + event.length), 2 ** 47);
 });

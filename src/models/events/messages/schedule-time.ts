@@ -11,7 +11,7 @@ const SCHEDULE_TS = 2;
 const reader = new FieldReader();
 
 /** Returns the schedule time of the event in bytes[start … end), in Unix ms. */
-export function scheduleTime(bytes: Uint8Array, start: number, end: number): number {
+export function readScheduleTime(bytes: Uint8Array, start: number, end: number): number {
   let at = 0;
   reader.over(bytes, start, end);
   while (reader.next()) {
@@ -42,4 +42,4 @@ export function withScheduleTime(event: Uint8Array, at: number): Buffer {
  * its batch: the last day of the year 9999. As a pending event it takes no memory, and can be
  * found, cancelled and moved like any other.
  */
-export const HELD_EVENT_DUE_TIME = Date.UTC(9999, 11, 31);
+export const INDEFINITE_DUE_TIME = Date.UTC(9999, 11, 31);

@@ -18,7 +18,7 @@ export interface DecodedEvent {
 }
 
 /** The encoded bytes and the location of a stored event. */
-export interface EventSource {
+export interface LocatedEventBytes {
   readonly bytes: Uint8Array;
   readonly partition: number;
   readonly offset: number;
@@ -33,7 +33,7 @@ const entryReader = new FieldReader();
 const noBytes = new Uint8Array(0);
 
 /** Decodes an Event message; the payload is a view of its bytes. */
-export function decodeEvent(source: EventSource): DecodedEvent {
+export function decodeEvent(source: LocatedEventBytes): DecodedEvent {
   const { bytes, partition, offset, createdAt } = source;
   const text = asBuffer(bytes);
   const reader = eventReader.over(bytes, 0, bytes.length);

@@ -7,7 +7,7 @@ const reader = new FieldReader();
 const entryReader = new FieldReader();
 
 /** Returns the value of the tag with this UTF-8 name, or undefined if the event lacks the tag. */
-export function tagOf(event: Uint8Array, name: Buffer): string | undefined {
+export function readEventTag(event: Uint8Array, name: Buffer): string | undefined {
   let value: string | undefined;
   reader.over(event, 0, event.length);
   while (reader.next()) {

@@ -11,7 +11,8 @@ const first = 1e9;
 const end = 1e10;
 
 /** The description of the expected value in error messages. */
-export const millisecondsExpected = "Unix milliseconds (this looks like seconds: multiply by 1000)";
+export const expectedMillisecondsText =
+  "Unix milliseconds (this looks like seconds: multiply by 1000)";
 
 /** Returns whether `time` is almost certainly in seconds. `now` is in Unix ms. */
 export function looksLikeSeconds(time: number, now: number): boolean {
@@ -21,5 +22,8 @@ export function looksLikeSeconds(time: number, now: number): boolean {
 /** Throws INVALID_ARGUMENT, which names `what`, for a time in seconds. */
 export function rejectTimeInSeconds(what: string, time: number | undefined, now: number): void {
   if (time === undefined || !looksLikeSeconds(time, now)) return;
-  throw new CronosError("INVALID_ARGUMENT", `${what} must be ${millisecondsExpected}: got ${time}`);
+  throw new CronosError(
+    "INVALID_ARGUMENT",
+    `${what} must be ${expectedMillisecondsText}: got ${time}`,
+  );
 }

@@ -6,12 +6,12 @@
 /** The id of the namespace "global". */
 export const GLOBAL_TOPIC_NAMESPACE_ID = 0;
 
-export interface ScopedTopic {
+export interface NamespacedTopicRef {
   readonly namespaceId: number;
   readonly name: string;
 }
 
-export type TopicRef = string | ScopedTopic;
+export type TopicRef = string | NamespacedTopicRef;
 
 /** A request type whose `topic` may also include a namespace. */
 export type WithTopicRef<Request extends { readonly topic: string }> = Omit<Request, "topic"> & {
@@ -27,6 +27,6 @@ export function topicRefName(topic: TopicRef): string {
   return typeof topic === "object" ? topic.name : topic;
 }
 
-export function namespaceOf(topic: TopicRef): number {
+export function topicRefNamespaceId(topic: TopicRef): number {
   return typeof topic === "object" ? topic.namespaceId : GLOBAL_TOPIC_NAMESPACE_ID;
 }

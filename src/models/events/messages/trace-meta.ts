@@ -5,10 +5,10 @@
  */
 import { encodeBytesField } from "../../../base/protobuf.ts";
 import type { TraceFields } from "../../../ports/trace-context.ts";
-import { eventError, META_BYTES_MAX } from "./event-error.ts";
+import { eventErrorNumber, META_BYTES_MAX } from "./event-error.ts";
 import type { EventList } from "./event-list.ts";
 import { FieldReader } from "./field-reader.ts";
-import { tagOf } from "./tag-of.ts";
+import { readEventTag } from "./tag-of.ts";
 
 const PAYLOAD = 3;
 const META = 5;
@@ -18,7 +18,7 @@ const names = [Buffer.from("traceparent"), Buffer.from("tracestate")];
 const reader = new FieldReader();
 
 /** Encodes the trace context as meta entries that can be appended to an Event message. */
-export function traceEntries(fields: TraceFields): Buffer {
+export function encodeTraceMetaEntries(fields: TraceFields): Buffer {
   return Buffer.concat(
     Object.entries(fields).map(([name, value]) => {
       return encodeBytesField(
@@ -39,12 +39,12 @@ export function canAddTrace(event: Uint8Array, entries: Buffer): boolean {
     hasMeta ||= reader.field === META;
   }
   if (event.length - payloadBytes + entries.length > META_BYTES_MAX) return false;
-  return !hasMeta || names.every((name) => tagOf(event, name) === undefined);
+  return !hasMeta || names.every((name) => readEventTag(event, name) === undefined);
 }
 
 /** Rewrites the list's bytes so that its valid events carry the trace context. */
 export function addTrace(list: EventList, fields: TraceFields): void {
-  const entries = traceEntries(fields);
+  const entries = encodeTraceMetaEntries(fields);
   const parts: Uint8Array[] = [];
   const places = [list.start, list.end, list.idStart, list.idEnd, list.topicStart, list.topicEnd];
   let length = 0;
@@ -54,7 +54,7 @@ export function addTrace(list: EventList, fields: TraceFields): void {
     for (const place of places) place[i] = (place[i] as number) + shift;
     parts.push(event);
     length += event.length;
-    if (list.error[i] !== eventError.none || !canAddTrace(event, entries)) continue;
+    if (list.error[i] !== eventErrorNumber.none || !canAddTrace(event, entries)) continue;
     parts.push(entries);
     length += entries.length;
     list.end[i] = length;

@@ -47,7 +47,7 @@ export function partitionBacklog(tip: ReadView, at: GroupPartition): Omit<Backlo
 /**
  * Reads the due time of the next pending event. `partition.nextDue` may refer to a cancelled event.
  */
-export function nextDueOf(tip: ReadView, partition: Partition): number | undefined {
+export function readNextDueTime(tip: ReadView, partition: Partition): number | undefined {
   if (partition.pending === 0) return undefined;
   const [row] = tip.range(partition.duesPrefix, partition.duesEnd, { limit: 1 });
   return row && dueKeyTime(row[0]);

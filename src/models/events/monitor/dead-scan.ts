@@ -6,8 +6,8 @@ import { Heap } from "../../../base/heap.ts";
 import { keyU48, keyU48Max } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { EventMatcher } from "../changes/select.ts";
-import type { DeadLetterEntry } from "../groups/dead-counts.ts";
-import { deadLetterEntryKey, decodeDeadLetterEntry } from "../groups/dead-index.ts";
+import type { DeadLetterIndexEntry } from "../groups/dead-counts.ts";
+import { deadLetterIndexEntryKey, decodeDeadLetterIndexEntry } from "../groups/dead-index.ts";
 import type { LocatedDeadLetter } from "../groups/dead-index.ts";
 import { errorPattern } from "../groups/error-pattern.ts";
 import type { Group } from "../groups/group.ts";
@@ -22,7 +22,7 @@ const SLICE_WORK = 2048;
 const LETTER_WORK = 4;
 const LETTER_BYTES_PER_WORK = 1024;
 
-export interface DeadLetterScan {
+export interface DeadLetterScanQuery {
   readonly groups: readonly Group[];
   /** The range of times of death to search. */
   readonly from: number;
@@ -47,7 +47,7 @@ export interface DeadLetterMatch extends LocatedDeadLetter {
   readonly group: Group;
 }
 
-export interface DeadLetterSlice {
+export interface DeadLetterScanProgress {
   readonly scanned: number;
   readonly isOver: boolean;
   readonly next: DeadLetterCursor | undefined;
@@ -56,7 +56,7 @@ export interface DeadLetterSlice {
 interface Head {
   readonly group: Group;
   readonly rows: Iterator<Row>;
-  entry: DeadLetterEntry;
+  entry: DeadLetterIndexEntry;
 }
 
 /**
@@ -65,12 +65,12 @@ interface Head {
  */
 export function scanDeadLetterSlice(
   tip: ReadView,
-  scan: DeadLetterScan,
+  scan: DeadLetterScanQuery,
   {
     cursor,
     take,
   }: { cursor: DeadLetterCursor | undefined; take: (letter: DeadLetterMatch) => boolean },
-): DeadLetterSlice {
+): DeadLetterScanProgress {
   let next = cursor;
   let scanned = 0;
   let work = 0;
@@ -93,14 +93,14 @@ export function scanDeadLetterSlice(
 
 function hasPattern(
   { deadTally }: Group,
-  { error }: DeadLetterEntry,
-  { pattern }: DeadLetterScan,
+  { error }: DeadLetterIndexEntry,
+  { pattern }: DeadLetterScanQuery,
 ): boolean {
   if (pattern === undefined) return true;
   return pattern === (deadTally?.sums.patternOf(error) ?? errorPattern(error));
 }
 
-function isWanted({ failed }: DeadLetterMatch, { error, matches }: DeadLetterScan): boolean {
+function isWanted({ failed }: DeadLetterMatch, { error, matches }: DeadLetterScanQuery): boolean {
   if (error !== undefined && !globMatches(error, failed.error)) return false;
   const { buffer, byteOffset, length } = failed.event;
   return matches?.(Buffer.from(buffer, byteOffset, length), 0, length) ?? true;
@@ -108,7 +108,7 @@ function isWanted({ failed }: DeadLetterMatch, { error, matches }: DeadLetterSca
 
 function* entries(
   tip: ReadView,
-  scan: DeadLetterScan,
+  scan: DeadLetterScanQuery,
   cursor: DeadLetterCursor | undefined,
 ): Generator<Head> {
   const heads = new Heap<Head>((a, b) => {
@@ -123,13 +123,13 @@ function* entries(
       opened.push(rows);
       const first = rows.next();
       if (first.done !== true)
-        heads.push({ group, rows, entry: decodeDeadLetterEntry(first.value) });
+        heads.push({ group, rows, entry: decodeDeadLetterIndexEntry(first.value) });
     }
     for (let head = heads.peek(); head !== undefined; head = heads.peek()) {
       yield head;
       const row = head.rows.next();
       if (row.done === true) heads.pop();
-      else heads.replace(Object.assign(head, { entry: decodeDeadLetterEntry(row.value) }));
+      else heads.replace(Object.assign(head, { entry: decodeDeadLetterIndexEntry(row.value) }));
     }
   } finally {
     for (const rows of opened) rows.return?.();
@@ -142,7 +142,7 @@ function rowsOf(
   {
     scan: { from, to, reverse },
     cursor,
-  }: { scan: DeadLetterScan; cursor: DeadLetterCursor | undefined },
+  }: { scan: DeadLetterScanQuery; cursor: DeadLetterCursor | undefined },
 ): Iterable<Row> {
   const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
   const keyAt = (time: number) => (time > keyU48Max ? prefixEnd(prefix) : prefix + keyU48(time));
@@ -150,7 +150,8 @@ function rowsOf(
   let end = keyAt(to);
   if (cursor !== undefined) {
     const [deadAt, groupId, partition, offset] = cursor;
-    const own = deadLetterEntryKey(group, { deadAt, partition, offset }) + (reverse ? "" : "\0");
+    const own =
+      deadLetterIndexEntryKey(group, { deadAt, partition, offset }) + (reverse ? "" : "\0");
     const edge = group.id === groupId ? own : keyAt(deadAt + (group.id < groupId ? 1 : 0));
     if (reverse) end = edge < end ? edge : end;
     else start = edge > start ? edge : start;

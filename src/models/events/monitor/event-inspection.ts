@@ -2,7 +2,7 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventState } from "../changes/event-state.ts";
-import { FiredStates, eventStateAt } from "../changes/fired-states.ts";
+import { FiredEventStateReader, eventStateAt } from "../changes/fired-states.ts";
 import type { FiredEvent } from "../changes/fired-states.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery, Group } from "../groups/group.ts";
@@ -13,7 +13,7 @@ import type { DecodedEvent } from "../messages/stored-event.ts";
 import { readRetryKey } from "../topics/rows.ts";
 import { existingDeadLetterKey, retryOrParkedKey } from "./failed-rows.ts";
 
-export interface GroupState {
+export interface EventDetailsInGroup {
   readonly group: string;
   readonly state: EventState;
   /** The number of failed attempts. It is absent once the event is acknowledged. */
@@ -35,10 +35,10 @@ export interface EventInspection {
   readonly bytes: Buffer;
   readonly dueAt: number;
   readonly state: EventState;
-  readonly groups: readonly GroupState[];
+  readonly groups: readonly EventDetailsInGroup[];
 }
 
-export interface EventInspectionParts {
+export interface EventInspectionDependencies {
   readonly groups: readonly Group[];
   readonly open: Iterable<Delivery>;
   readonly clock: Clock;
@@ -48,15 +48,15 @@ export interface EventInspectionParts {
 export function inspectStoredEvent(
   tip: ReadView,
   place: EventLocation,
-  parts: EventInspectionParts,
+  parts: EventInspectionDependencies,
 ): EventInspection | undefined {
   const { partition, offset } = place;
-  const states = new FiredStates(tip, parts.open);
+  const states = new FiredEventStateReader(tip, parts.open);
   const fired = states.find(place);
   const stored = storedOf(tip, fired, parts.groups);
   if (stored === undefined) return undefined;
   const state = eventStateAt(tip, parts.open, place);
-  const groups = parts.groups.flatMap((group): GroupState[] => {
+  const groups = parts.groups.flatMap((group): EventDetailsInGroup[] => {
     const at = group.partitions.get(partition.number);
     if (at === undefined) return [];
     if (state === "pending") return [{ group: group.name, state }];

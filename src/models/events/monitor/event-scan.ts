@@ -7,15 +7,15 @@ import type { Key } from "../../../base/key.ts";
 import { keyU48, keyU48Max, keyU8 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventState } from "../changes/event-state.ts";
-import { FiredStates } from "../changes/fired-states.ts";
+import { FiredEventStateReader } from "../changes/fired-states.ts";
 import type { FiredEvent } from "../changes/fired-states.ts";
 import type { EventMatcher } from "../changes/select.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { findDueSpan } from "../topics/due-index.ts";
 import type { Topic } from "../topics/topic.ts";
-import { walkEvents } from "./event-walks.ts";
-import type { VisitedEvent, EventWalkKind, WalkPosition } from "./event-walks.ts";
+import { traverseEvents } from "./event-walks.ts";
+import type { VisitedEvent, EventTraversalKind, TraversalPosition } from "./event-walks.ts";
 import { existingDeadLetterKey, retryOrParkedKey } from "./failed-rows.ts";
 
 /**
@@ -43,7 +43,7 @@ export const eventStates = [
  */
 export type ScanOrder = "oldest" | "newest" | "any" | "life";
 
-export interface EventScan {
+export interface EventScanQuery {
   readonly topic: Topic;
   /** The topic's groups, without the ephemeral groups. */
   readonly groups: readonly Group[];
@@ -57,10 +57,10 @@ export interface EventScan {
 }
 
 /**
- * Where a scan continues: the index of its current traversal (see EventWalkKind), and the position
- * within it.
+ * Where a scan continues: the index of its current traversal (see EventTraversalKind), and the
+ * position within it.
  */
-export type ScanCursor = readonly [walk: number, place?: WalkPosition];
+export type ScanCursor = readonly [walk: number, place?: TraversalPosition];
 
 export interface EventScanMatch {
   readonly event: VisitedEvent;
@@ -87,7 +87,7 @@ export interface EventSliceRequest {
 
 export function scanEventSlice(
   tip: ReadView,
-  scan: EventScan,
+  scan: EventScanQuery,
   request: EventSliceRequest,
 ): EventScanSlice {
   const walks = walksOf(scan);
@@ -95,9 +95,9 @@ export function scanEventSlice(
   let [number, after] = request.cursor;
   let scanned = 0;
   for (; number < walks.length; number++, after = undefined) {
-    const name = walks[number] as EventWalkKind;
+    const name = walks[number] as EventTraversalKind;
     const { topic, from, to } = scan;
-    for (const step of walkEvents(tip, name, {
+    for (const step of traverseEvents(tip, name, {
       topic,
       from,
       to,
@@ -118,7 +118,7 @@ export function scanEventSlice(
 }
 
 /** Returns a string for the cursor, such that the strings sort in the order of the scan. */
-export function cursorSortKey(scan: EventScan, [number, place]: ScanCursor): string {
+export function cursorSortKey(scan: EventScanQuery, [number, place]: ScanCursor): string {
   if (typeof place !== "object") return keyU8(number) + (place ?? "");
   const isBlocks = walksOf(scan)[number] === "blocks";
   const isReverse = scan.order === "newest" && !isBlocks;
@@ -128,13 +128,19 @@ export function cursorSortKey(scan: EventScan, [number, place]: ScanCursor): str
   return keyU8(number) + parts.join("");
 }
 
-function cursorOf(number: number, after: WalkPosition | undefined): ScanCursor {
+function cursorOf(number: number, after: TraversalPosition | undefined): ScanCursor {
   return after === undefined ? [number] : [number, after];
 }
 
-function walksOf({ states, order, matches, from, to }: EventScan): readonly EventWalkKind[] {
+function walksOf({
+  states,
+  order,
+  matches,
+  from,
+  to,
+}: EventScanQuery): readonly EventTraversalKind[] {
   const wants = (...any: readonly EventState[]): boolean => any.some((each) => states.has(each));
-  const when = (is: boolean, ...names: readonly EventWalkKind[]) => (is ? names : []);
+  const when = (is: boolean, ...names: readonly EventTraversalKind[]) => (is ? names : []);
   // Read the blocks directly only with a content filter, or for a bulk change, which would
   // otherwise rewrite a block once for each event. Blocks do not record event states, so this is
   // slow if many events match.
@@ -170,22 +176,22 @@ function walksOf({ states, order, matches, from, to }: EventScan): readonly Even
 class ScanFilter {
   work = 0;
   readonly #tip: ReadView;
-  readonly #scan: EventScan;
-  readonly #states: FiredStates;
+  readonly #scan: EventScanQuery;
+  readonly #states: FiredEventStateReader;
   /**
    * Whether the scan visits all events in blocks. Retry, parked and dead letter rows then report
    * only the events that were removed from their blocks.
    */
   readonly #meetsAll: boolean;
 
-  constructor(tip: ReadView, scan: EventScan, open: Iterable<Delivery>) {
+  constructor(tip: ReadView, scan: EventScanQuery, open: Iterable<Delivery>) {
     this.#tip = tip;
     this.#scan = scan;
-    this.#states = new FiredStates(tip, open);
+    this.#states = new FiredEventStateReader(tip, open);
     this.#meetsAll = scan.states.has("acknowledged");
   }
 
-  find(name: EventWalkKind, event: VisitedEvent): EventScanMatch | undefined {
+  find(name: EventTraversalKind, event: VisitedEvent): EventScanMatch | undefined {
     const { matches, states } = this.#scan;
     if (matches !== undefined && !matches(event.bytes, event.start, event.end)) return undefined;
     const state = this.#stateOn(name, event);
@@ -193,7 +199,7 @@ class ScanFilter {
   }
 
   /** Returns the event's state, or undefined if a traversal other than `name` reports the event. */
-  #stateOn(name: EventWalkKind, event: VisitedEvent): EventState | undefined {
+  #stateOn(name: EventTraversalKind, event: VisitedEvent): EventState | undefined {
     const { partition, offset, due, block, fired } = event;
     if (name === "pending") return "pending";
     if (name === "blocks") {

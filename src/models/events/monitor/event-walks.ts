@@ -20,15 +20,15 @@ import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { blockKeyOffset, failedRowsPrefix, prefixEnd } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import { firedRuns, pendingRuns, sequenceAt } from "./time-walks.ts";
-import type { EventRun, TimeWalkPosition } from "./time-walks.ts";
+import { firedEventRanges, pendingEventRanges, firedSequenceAtTime } from "./time-walks.ts";
+import type { TimedEventRange, TimeTraversalPosition } from "./time-walks.ts";
 
 /**
  * The longest assumed delay between an event's due time and its firing, while the database runs.
  */
 const FIRING_MS_MAX = 60_000;
 
-export type EventWalkKind =
+export type EventTraversalKind =
   | "pending"
   | "fired"
   | "unsettled"
@@ -41,16 +41,16 @@ export type EventWalkKind =
  * The position at which a traversal resumes. For retry, parked and dead letter rows, it is the part
  * of the row key after the topic id.
  */
-export type WalkPosition = TimeWalkPosition | string;
+export type TraversalPosition = TimeTraversalPosition | string;
 
-export interface EventWalkOptions {
+export interface EventTraversalOptions {
   readonly topic: Topic;
   /** The range of due times to visit. */
   readonly from: number;
   readonly to: number;
   readonly reverse: boolean;
   /** The position to resume after, or undefined to start at the beginning. */
-  readonly after: WalkPosition | undefined;
+  readonly after: TraversalPosition | undefined;
 }
 
 /** An event that a traversal visits. bytes[start … end) is its encoded message. */
@@ -72,8 +72,8 @@ export interface VisitedEvent {
  * One step of a traversal. `event` is undefined if the event was removed or is outside the time
  * range.
  */
-export interface EventWalkStep {
-  readonly place: WalkPosition;
+export interface EventTraversalStep {
+  readonly place: TraversalPosition;
   readonly event: VisitedEvent | undefined;
   /** The number of bytes read from the store for this step. */
   readonly readBytes: number;
@@ -83,11 +83,11 @@ export interface EventWalkStep {
  * Iterates over a topic's events with the given kind of traversal. The steps must be consumed
  * within one tick of the event loop.
  */
-export function walkEvents(
+export function traverseEvents(
   view: ReadView,
-  name: EventWalkKind,
-  how: EventWalkOptions,
-): Iterable<EventWalkStep> {
+  name: EventTraversalKind,
+  how: EventTraversalOptions,
+): Iterable<EventTraversalStep> {
   const {
     topic: { partitions },
     from,
@@ -98,21 +98,27 @@ export function walkEvents(
   if (name === "blocks") return blockSteps(view, how, given);
   if (name === "pending") {
     const after = given ?? [Math.min(reverse ? to : from, keyU48Max), -1, 0];
-    return runSteps(view, pendingRuns(view, { partitions, after, reverse }), { ...how, end: to });
+    return runSteps(view, pendingEventRanges(view, { partitions, after, reverse }), {
+      ...how,
+      end: to,
+    });
   }
   if (name !== "fired" && name !== "unsettled") return rowSteps(view, name, how);
   const end = firingEnd(view, how);
   const after = given ?? [reverse ? end : from, -1, 0];
   const firstOf = name === "fired" ? () => 0 : minSettledSequence;
-  return runSteps(view, firedRuns(view, { partitions, after, reverse }, firstOf), { ...how, end });
+  return runSteps(view, firedEventRanges(view, { partitions, after, reverse }, firstOf), {
+    ...how,
+    end,
+  });
 }
 
 /** Returns a time by which all events due before `to` had fired, allowing for server downtime. */
-function firingEnd(view: ReadView, { topic, to }: EventWalkOptions): number {
+function firingEnd(view: ReadView, { topic, to }: EventTraversalOptions): number {
   if (to > keyU48Max) return to;
   let latest = to;
   for (const partition of topic.partitions) {
-    const key = firedRowKeyAt(view, partition, sequenceAt(view, partition, to));
+    const key = firedRowKeyAt(view, partition, firedSequenceAtTime(view, partition, to));
     const [row] = view.range(key, partition.firedEnd, { limit: 1 });
     if (row !== undefined) latest = Math.max(latest, firedRowTime(row));
   }
@@ -121,9 +127,9 @@ function firingEnd(view: ReadView, { topic, to }: EventWalkOptions): number {
 
 function* runSteps(
   view: ReadView,
-  runs: Iterable<EventRun>,
-  { from, to, end, reverse }: EventWalkOptions & { readonly end: number },
-): Generator<EventWalkStep> {
+  runs: Iterable<TimedEventRange>,
+  { from, to, end, reverse }: EventTraversalOptions & { readonly end: number },
+): Generator<EventTraversalStep> {
   /** Cache the last block that was read in each partition. */
   const blocks = new Map<Partition, Block | undefined>();
   for (const { partition, time, order, offset: first, count, due, fired } of runs) {
@@ -141,7 +147,7 @@ function* runSteps(
         blocks.set(partition, (block = findBlock(view, partition, offset)));
         readBytes = block?.bytes.length ?? 0;
       }
-      const event = block && visitedEventIn(block, { partition, offset, fired });
+      const event = block && readVisitedEvent(block, { partition, offset, fired });
       yield { place: [time, partition.number, order + skipped], event, readBytes };
     }
   }
@@ -150,9 +156,9 @@ function* runSteps(
 /** Walks each partition's blocks, newest first. The time in the positions is always 0. */
 function* blockSteps(
   view: ReadView,
-  how: EventWalkOptions,
-  after: TimeWalkPosition | undefined,
-): Generator<EventWalkStep> {
+  how: EventTraversalOptions,
+  after: TimeTraversalPosition | undefined,
+): Generator<EventTraversalStep> {
   const [, number, seen] = after ?? [0, 0, keyU48Max];
   for (const partition of how.topic.partitions) {
     if (partition.number < number) continue;
@@ -164,7 +170,7 @@ function* blockSteps(
       const events = Array.from(
         { length: Math.min(block.count, before - block.firstOffset) },
         (_, k) => {
-          return visitedEventIn(block, {
+          return readVisitedEvent(block, {
             partition,
             offset: block.firstOffset + k,
             fired: undefined,
@@ -183,8 +189,8 @@ function* blockSteps(
 function* rowSteps(
   view: ReadView,
   kind: "retries" | "parked" | "dead",
-  how: EventWalkOptions,
-): Generator<EventWalkStep> {
+  how: EventTraversalOptions,
+): Generator<EventTraversalStep> {
   const { topic, after } = how;
   const prefix = failedRowsPrefix(kind, topic.id);
   const start = typeof after === "string" ? `${prefix}${after}\0` : prefix;
@@ -210,14 +216,14 @@ function* rowSteps(
 }
 
 function within(
-  { from, to }: EventWalkOptions,
+  { from, to }: EventTraversalOptions,
   event: VisitedEvent | undefined,
 ): VisitedEvent | undefined {
   return event !== undefined && event.due >= from && event.due < to ? event : undefined;
 }
 
 /** Returns the block's event at `offset`, or undefined if it was removed. */
-export function visitedEventIn(
+export function readVisitedEvent(
   block: Block,
   { partition, offset, fired }: Pick<VisitedEvent, "partition" | "offset" | "fired">,
 ): VisitedEvent | undefined {

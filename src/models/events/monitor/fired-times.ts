@@ -7,11 +7,11 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { firstFiredSequence } from "../topics/fired.ts";
 import { firstSequenceSince } from "../topics/fired-search.ts";
 import type { Partition } from "../topics/partition.ts";
-import { binOf } from "../topics/time-counts.ts";
+import { binIndexOf } from "../topics/time-counts.ts";
 
 const KNOWN_MAX = 1024;
 
-export class FiredTimes {
+export class FiredSequenceCache {
   readonly #partition: Partition;
   /** The cached times in ascending order. `#sequences` has the sequence number for each time. */
   #times: number[] = [];
@@ -34,7 +34,7 @@ export class FiredTimes {
     }
     return times.map((time) => {
       if (time > shardTime || first === partition.nextSequence) return partition.nextSequence;
-      const before = binOf(this.#times, time);
+      const before = binIndexOf(this.#times, time);
       const low = Math.max(first, this.#sequences[before] ?? 0);
       if (this.#times[before] === time) return low;
       const high = Math.max(low, this.#sequences[before + 1] ?? partition.nextSequence);

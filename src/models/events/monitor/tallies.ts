@@ -1,15 +1,15 @@
 /** Creates a topic's tallies (in-memory counts of index rows) when they are first needed. */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { DeadLetterCounts } from "../groups/dead-counts.ts";
-import { decodeDeadLetterEntry } from "../groups/dead-index.ts";
+import { decodeDeadLetterIndexEntry } from "../groups/dead-index.ts";
 import type { Group } from "../groups/group.ts";
-import { dueSpanOf } from "../topics/due-index.ts";
-import { DueCounts } from "../topics/due-span.ts";
+import { decodeDueSpan } from "../topics/due-index.ts";
+import { DueTimeHistogram } from "../topics/due-span.ts";
 import { RowTally } from "../topics/row-tally.ts";
 import { deadLetterIndexPrefix } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 
-export interface Tally {
+export interface IncrementalTally {
   readonly isComplete: boolean;
   readNextSlice(tip: ReadView): void;
 }
@@ -18,18 +18,22 @@ export interface Tally {
  * Returns a counter of pending events for each partition's due index. All of them add to one
  * histogram.
  */
-export function dueTallies(topic: Topic): readonly Tally[] {
-  const sums = dueCountsOf(topic) ?? new DueCounts();
+export function dueIndexTallies(topic: Topic): readonly IncrementalTally[] {
+  const sums = dueCountsOf(topic) ?? new DueTimeHistogram();
   return topic.partitions.map((partition) => {
-    return (partition.dueTally ??= new RowTally(partition.duesPrefix, dueSpanOf, sums));
+    return (partition.dueTally ??= new RowTally(partition.duesPrefix, decodeDueSpan, sums));
   });
 }
 
-export function dueCountsOf(topic: Topic): DueCounts | undefined {
+export function dueCountsOf(topic: Topic): DueTimeHistogram | undefined {
   return topic.partitions[0]?.dueTally?.sums;
 }
 
 export function deadLetterTally(group: Group): NonNullable<Group["deadTally"]> {
   const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
-  return (group.deadTally ??= new RowTally(prefix, decodeDeadLetterEntry, new DeadLetterCounts()));
+  return (group.deadTally ??= new RowTally(
+    prefix,
+    decodeDeadLetterIndexEntry,
+    new DeadLetterCounts(),
+  ));
 }

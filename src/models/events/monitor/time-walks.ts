@@ -6,7 +6,7 @@
 import { Heap } from "../../../base/heap.ts";
 import { keyU48, keyU48Max } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { dueSpanKey, dueSpanOf, findDueSpan } from "../topics/due-index.ts";
+import { dueSpanKey, decodeDueSpan, findDueSpan } from "../topics/due-index.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import { firedRowSpans, firedRowTime, firstFiredSequence, firedRowKeyAt } from "../topics/fired.ts";
 import { firstSequenceSince } from "../topics/fired-search.ts";
@@ -15,10 +15,10 @@ import type { Partition } from "../topics/partition.ts";
 /**
  * A position in time order. `order` is a pending event's offset or a fired event's sequence number.
  */
-export type TimeWalkPosition = readonly [time: number, partition: number, order: number];
+export type TimeTraversalPosition = readonly [time: number, partition: number, order: number];
 
 /** Events with the same time, consecutive offsets and consecutive `order` values. */
-export interface EventRun extends DueSpan {
+export interface TimedEventRange extends DueSpan {
   readonly partition: Partition;
   /** The due time of pending events, or the firing time of fired events. */
   readonly time: number;
@@ -27,14 +27,17 @@ export interface EventRun extends DueSpan {
   readonly fired: FiredSpan | undefined;
 }
 
-export interface TimeWalkOptions {
+export interface TimeTraversalOptions {
   readonly partitions: readonly Partition[];
   /** The exclusive starting position, in the direction of the iteration. */
-  readonly after: TimeWalkPosition;
+  readonly after: TimeTraversalPosition;
   readonly reverse: boolean;
 }
 
-export function pendingRuns(view: ReadView, walk: TimeWalkOptions): Generator<EventRun> {
+export function pendingEventRanges(
+  view: ReadView,
+  walk: TimeTraversalOptions,
+): Generator<TimedEventRange> {
   return merged(walk, (partition) => pendingOf(view, partition, walk));
 }
 
@@ -42,18 +45,18 @@ export function pendingRuns(view: ReadView, walk: TimeWalkOptions): Generator<Ev
  * Yields the fired events in time order. `firstOf` gives a partition's lowest wanted sequence
  * number.
  */
-export function firedRuns(
+export function firedEventRanges(
   view: ReadView,
-  walk: TimeWalkOptions,
+  walk: TimeTraversalOptions,
   firstOf: (partition: Partition) => number,
-): Generator<EventRun> {
+): Generator<TimedEventRange> {
   return merged(walk, (partition) =>
     firedOf(view, partition, { ...walk, first: firstOf(partition) }),
   );
 }
 
 /** Returns the sequence number of the first stored event that fired at `time` or later. */
-export function sequenceAt(view: ReadView, partition: Partition, time: number): number {
+export function firedSequenceAtTime(view: ReadView, partition: Partition, time: number): number {
   const low = firstFiredSequence(view, partition);
   return firstSequenceSince(view, partition, { time, low, high: partition.nextSequence });
 }
@@ -61,8 +64,8 @@ export function sequenceAt(view: ReadView, partition: Partition, time: number): 
 function* pendingOf(
   view: ReadView,
   partition: Partition,
-  walk: TimeWalkOptions,
-): Generator<EventRun> {
+  walk: TimeTraversalOptions,
+): Generator<TimedEventRange> {
   const {
     after: [time, number, order],
     reverse,
@@ -77,7 +80,7 @@ function* pendingOf(
   const start = reverse ? partition.duesPrefix : key;
   const end = reverse ? key : partition.duesEnd;
   for (const row of view.range(start, end, { reverse })) {
-    const span = dueSpanOf(row);
+    const span = decodeDueSpan(row);
     const run = { partition, time: span.due, order: span.offset, fired: undefined, ...span };
     if (span.due !== time) yield run;
     else yield* cut(run, reverse ? { from: 0, to: bound } : { from: bound + 1, to: Infinity });
@@ -87,11 +90,16 @@ function* pendingOf(
 function* firedOf(
   view: ReadView,
   partition: Partition,
-  { after: [time, number, order], reverse, first }: TimeWalkOptions & { readonly first: number },
-): Generator<EventRun> {
+  {
+    after: [time, number, order],
+    reverse,
+    first,
+  }: TimeTraversalOptions & { readonly first: number },
+): Generator<TimedEventRange> {
   if (first >= partition.nextSequence) return;
   const own = partition.number === number ? order + (reverse ? 0 : 1) : undefined;
-  const edge = own ?? sequenceAt(view, partition, partition.number < number ? time + 1 : time);
+  const edge =
+    own ?? firedSequenceAtTime(view, partition, partition.number < number ? time + 1 : time);
   const from = reverse ? first : Math.max(first, edge);
   const to = reverse ? edge : partition.nextSequence;
   if (from >= to) return;
@@ -112,9 +120,9 @@ function* firedOf(
 
 /** Returns the part of the event range with from <= order < to, or an empty array. */
 function cut(
-  run: EventRun,
+  run: TimedEventRange,
   { from, to }: { readonly from: number; readonly to: number },
-): EventRun[] {
+): TimedEventRange[] {
   const skipped = Math.max(0, from - run.order);
   const count = Math.min(run.count, to - run.order) - skipped;
   if (count === run.count) return [run];
@@ -123,14 +131,14 @@ function cut(
 }
 
 interface Head {
-  readonly rest: Generator<EventRun>;
-  run: EventRun;
+  readonly rest: Generator<TimedEventRange>;
+  run: TimedEventRange;
 }
 
 function* merged(
-  { partitions, reverse }: TimeWalkOptions,
-  runsOf: (partition: Partition) => Generator<EventRun>,
-): Generator<EventRun> {
+  { partitions, reverse }: TimeTraversalOptions,
+  runsOf: (partition: Partition) => Generator<TimedEventRange>,
+): Generator<TimedEventRange> {
   const heads = new Heap<Head>(({ run: a }, { run: b }) => {
     const difference = a.time - b.time || a.partition.number - b.partition.number;
     return reverse ? difference > 0 : difference < 0;

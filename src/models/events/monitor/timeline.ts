@@ -11,10 +11,10 @@
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
-import { dueSpanKey, dueSpanOf } from "../topics/due-index.ts";
+import { dueSpanKey, decodeDueSpan } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
-import { binOf, distributeOverBins } from "../topics/time-counts.ts";
-import type { TimeSlot } from "../topics/time-counts.ts";
+import { binIndexOf, distributeOverBins } from "../topics/time-counts.ts";
+import type { HistogramInterval } from "../topics/time-counts.ts";
 import type { Topic } from "../topics/topic.ts";
 import { retryAndParkedCount, sampleDueTimes } from "./failed-rows.ts";
 import { dueCountsOf } from "./tallies.ts";
@@ -34,7 +34,7 @@ export interface TopicTimeline {
   readonly exact: boolean;
 }
 
-export interface TimelineSource {
+export interface TimelineInput {
   readonly topic: Topic;
   readonly groups: readonly Group[];
   readonly edges: readonly number[];
@@ -42,17 +42,17 @@ export interface TimelineSource {
   readonly sequences: ReadonlyMap<number, readonly number[]>;
 }
 
-export function timelineOf(tip: ReadView, source: TimelineSource): TopicTimeline {
+export function timelineOf(tip: ReadView, source: TimelineInput): TopicTimeline {
   return new TimelineReader(tip, source).read();
 }
 
 class TimelineReader {
   readonly #tip: ReadView;
-  readonly #source: TimelineSource;
+  readonly #source: TimelineInput;
   #isExact = true;
   #rowsLeft = CUT_ROWS_MAX;
 
-  constructor(tip: ReadView, source: TimelineSource) {
+  constructor(tip: ReadView, source: TimelineInput) {
     this.#tip = tip;
     this.#source = source;
   }
@@ -98,14 +98,14 @@ class TimelineReader {
    * Adds the events that are due in the interval to the bins. Returns how many it found, including
    * any outside the bins.
    */
-  #readSlot(partition: Partition, { from, to }: TimeSlot, bins: number[]): number {
+  #readSlot(partition: Partition, { from, to }: HistogramInterval, bins: number[]): number {
     let found = 0;
     if (this.#rowsLeft <= 0 || partition.nextDue >= to) return found;
     const start = dueSpanKey(partition, from, 0);
     for (const row of this.#tip.range(start, partition.duesEnd, { limit: this.#rowsLeft })) {
-      const { due, count } = dueSpanOf(row);
+      const { due, count } = decodeDueSpan(row);
       if (due >= to) break;
-      add(bins, binOf(this.#source.edges, due), count);
+      add(bins, binIndexOf(this.#source.edges, due), count);
       found += count;
       this.#rowsLeft--;
     }
@@ -146,7 +146,7 @@ class TimelineReader {
     if (dues.length < count) this.#isExact = false;
     const before = (place: number): number => Math.round((count * place) / dues.length);
     dues.forEach((due, place) => {
-      add(bins, binOf(this.#source.edges, due), before(place + 1) - before(place));
+      add(bins, binIndexOf(this.#source.edges, due), before(place + 1) - before(place));
     });
   }
 
@@ -157,7 +157,7 @@ class TimelineReader {
     return bins;
   }
 
-  #estimate(slot: TimeSlot, bins: number[]): void {
+  #estimate(slot: HistogramInterval, bins: number[]): void {
     this.#isExact = false;
     distributeOverBins(slot, this.#source.edges, bins);
   }

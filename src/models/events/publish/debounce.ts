@@ -11,12 +11,16 @@
 import { encodeVarintField } from "../../../base/protobuf.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { isUnfinished } from "../changes/event-state.ts";
-import type { FiredStates } from "../changes/fired-states.ts";
+import type { FiredEventStateReader } from "../changes/fired-states.ts";
 import { isPending } from "../changes/fired-states.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery } from "../groups/group.ts";
 import { FieldReader } from "../messages/field-reader.ts";
-import { HELD_EVENT_DUE_TIME, scheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
+import {
+  INDEFINITE_DUE_TIME,
+  readScheduleTime,
+  withScheduleTime,
+} from "../messages/schedule-time.ts";
 import type { StoredEventBytes } from "../topics/lookup.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 
@@ -27,7 +31,7 @@ const INTENDED_AT = 101;
  * The placeholder due time of successors: replacement events that wait for a running event with
  * their id. No other event has this time, so the due index lists them.
  */
-export const SUCCESSOR_DUE_TIME = HELD_EVENT_DUE_TIME + 1;
+export const SUCCESSOR_DUE_TIME = INDEFINITE_DUE_TIME + 1;
 
 /** The publish options that control debouncing. See PublishOptions. */
 export interface DebounceOptions {
@@ -37,7 +41,7 @@ export interface DebounceOptions {
 }
 
 /** An unfinished event with the id that is being published. */
-export interface Predecessor extends EventLocation {
+export interface PredecessorEvent extends EventLocation {
   /**
    * The delivery, if a consumer holds the event. Its handler is running or may start at any moment.
    */
@@ -51,12 +55,12 @@ export function isDebounced({ replace, maxWaitMs, keepTime }: DebounceOptions): 
   return replace === "unless-running" || maxWaitMs !== undefined || keepTime === true;
 }
 
-export function predecessorsAt(
+export function readPredecessorEvents(
   view: ReadView,
-  states: FiredStates,
+  states: FiredEventStateReader,
   places: readonly EventLocation[],
 ) {
-  return places.flatMap((place): Predecessor[] => {
+  return places.flatMap((place): PredecessorEvent[] => {
     const stored = findStoredEvent(view, place.partition, place.offset);
     if (stored === undefined) return [];
     const times = timesOf(stored);
@@ -71,13 +75,13 @@ export function predecessorsAt(
 /** Applies the debounce options. Returns the Event message to store and its real due time. */
 export function applyDebounce(
   event: Uint8Array,
-  predecessors: readonly Predecessor[],
+  predecessors: readonly PredecessorEvent[],
   { replace, maxWaitMs = Infinity, keepTime, now }: DebounceOptions & { readonly now: number },
 ): { readonly bytes: Buffer; readonly at: number; readonly isSuccessor: boolean } {
   const waiting = predecessors.filter(({ holder }) => holder === undefined);
   const since = Math.min(now, ...waiting.map((each) => each.since));
   const kept = keepTime === true ? waiting[0]?.at : undefined;
-  const at = Math.min(kept ?? scheduleTime(event, 0, event.length), since + maxWaitMs);
+  const at = Math.min(kept ?? readScheduleTime(event, 0, event.length), since + maxWaitMs);
   const isSuccessor = replace === "unless-running" && waiting.length < predecessors.length;
   const marked = Buffer.concat([
     event,
@@ -97,7 +101,7 @@ function timesOf({ bytes, start, end, createdAt, due }: StoredEventBytes) {
   while (reader.next()) {
     // Validate the values, because a gRPC client can send these fields too.
     const { field, wireType, varint } = reader;
-    if (wireType !== 0 || !(varint >= 1 && varint <= HELD_EVENT_DUE_TIME)) continue;
+    if (wireType !== 0 || !(varint >= 1 && varint <= INDEFINITE_DUE_TIME)) continue;
     if (field === SINCE) times.since = varint;
     if (field !== INTENDED_AT || due !== SUCCESSOR_DUE_TIME) continue;
     times.at = varint;

@@ -13,7 +13,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import { appendFiredLog } from "../topics/fired.ts";
-import { deleteFirstSpans, dueSpanOf } from "../topics/due-index.ts";
+import { deleteEarliestDueSpans, decodeDueSpan } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
 
 /**
@@ -80,7 +80,7 @@ export class FiringScheduler {
     let nextDue = Number.POSITIVE_INFINITY;
     const start = partition.duesPrefix + keyU48(partition.nextDue);
     for (const row of tx.range(start, partition.duesEnd)) {
-      const span = dueSpanOf(row);
+      const span = decodeDueSpan(row);
       if (span.due > now || spans.length >= SPANS_MAX || events >= EVENTS_MAX) {
         nextDue = span.due;
         break;
@@ -97,7 +97,7 @@ export class FiringScheduler {
     // Use the disk reserve: events must still fire on a full disk, because only acknowledged events
     // can be removed.
     tx.useReserve();
-    deleteFirstSpans(tx, partition, spans);
+    deleteEarliestDueSpans(tx, partition, spans);
     const fired = appendFiredLog(tx, partition, { spans });
     tx.onDurable(() => this.#onFired(partition, fired));
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
-import { Catalog } from "../topics/catalog.ts";
+import { TopicCatalog } from "../topics/catalog.ts";
 import { DedupIndex } from "../dedup/dedup.ts";
 import { dedupGraceMs, recordFinishTime } from "../dedup/finish-times.ts";
 import { EventList } from "../messages/event-list.ts";
@@ -26,7 +26,7 @@ function newPublisher() {
   const clock = { wall: 100 };
   const nothing = (): void => {};
   const hooks = { onCreated: nothing, onRemoved: nothing, onPartitions: nothing };
-  const catalog = new Catalog(settings, hooks);
+  const catalog = new TopicCatalog(settings, hooks);
   const publisher = new Publisher(catalog, new DedupIndex(() => nothing), {
     wallNow: () => clock.wall,
     onPublished: (partition) => told.push(`published ${partition.appliedOffset}`),

@@ -9,21 +9,21 @@
 import { assert } from "../../../base/assert.ts";
 import { keyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { BlockSpan, BlockSource } from "../topics/block.ts";
-import { blockSize, dueSpansOf, writeBlock } from "../topics/block.ts";
-import type { Catalog } from "../topics/catalog.ts";
-import { mixHash1, mixHash2 } from "../dedup/dedup-hash.ts";
+import type { BlockEventRange, BlockSource } from "../topics/block.ts";
+import { blockSize, groupByDueTime, writeBlock } from "../topics/block.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import { dedupHash1, dedupHash2 } from "../dedup/dedup-hash.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import { putDueSpan } from "../topics/due-index.ts";
-import { eventError } from "../messages/event-error.ts";
+import { eventErrorNumber } from "../messages/event-error.ts";
 import type { EventList } from "../messages/event-list.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import { appendFiredLog } from "../topics/fired.ts";
-import { isOlderOrigin, isIdRemembered, progressOf } from "../dedup/known-id.ts";
+import { isOlderOrigin, isIdRemembered, eventProgressOf } from "../dedup/known-id.ts";
 import type { EventOrigin, LocatedEvent } from "../dedup/known-id.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
-import { scheduleTime } from "../messages/schedule-time.ts";
+import { readScheduleTime } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
 
@@ -154,9 +154,9 @@ class PartitionBatch implements BlockSource {
   }
 
   /** Returns the ranges of events that are already due or, if `isDue` is false, of the others. */
-  spans(isDue: boolean): BlockSpan[] {
+  spans(isDue: boolean): BlockEventRange[] {
     const flag = isDue ? 1 : 0;
-    return dueSpansOf(this.count, (k) =>
+    return groupByDueTime(this.count, (k) =>
       this.#isDue[k] === flag ? (this.#dues[k] as number) : -1,
     );
   }
@@ -176,7 +176,7 @@ class PartitionBatch implements BlockSource {
 
 export class Publisher {
   readonly outcome = new PublishOutcome();
-  readonly #catalog: Catalog;
+  readonly #catalog: TopicCatalog;
   readonly #dedup: DedupIndex;
   /** The events of the current list, grouped by partition. */
   readonly #shares = new Map<Partition, PartitionBatch>();
@@ -188,7 +188,7 @@ export class Publisher {
   /** An event found by the last duplicate check that has the same id, but whose id has expired. */
   #expired: LocatedEvent | undefined;
 
-  constructor(catalog: Catalog, dedup: DedupIndex, hooks: PublishHooks) {
+  constructor(catalog: TopicCatalog, dedup: DedupIndex, hooks: PublishHooks) {
     this.#catalog = catalog;
     this.#dedup = dedup;
     this.#hooks = hooks;
@@ -228,7 +228,7 @@ export class Publisher {
     const isTrial = tx.atFinish !== undefined;
     for (let i = 0; i < list.count; i++) {
       outcome.duplicate[i] = 0;
-      if (list.error[i] !== eventError.none) {
+      if (list.error[i] !== eventErrorNumber.none) {
         outcome.errors++;
         continue;
       }
@@ -237,8 +237,8 @@ export class Publisher {
         topicItem = i;
         this.#hooks.onPublishing?.(topic);
       }
-      const hash1 = mixHash1(topic.id, list.hash1[i] as number);
-      const hash2 = mixHash2(topic.id, list.hash2[i] as number);
+      const hash1 = dedupHash1(topic.id, list.hash1[i] as number);
+      const hash2 = dedupHash2(topic.id, list.hash2[i] as number);
       if (this.#isDuplicate(tx, list, { i, topic, hash1, hash2, knownIds })) {
         if (knownIds === "refuse") {
           outcome.duplicate[i] = 1;
@@ -333,7 +333,7 @@ export class Publisher {
     if (!this.#dedup.remove(hash1, hash2, place.partition, place.offset)) return;
     // Keep an unfinished event in the index as a repeat, so that lookups by id still find it. Its
     // id can have expired if `dedupTtlMs` is 0.
-    if (progressOf(tx, expired) !== "finished") this.#dedup.addRepeat(hashes, tx, place);
+    if (eventProgressOf(tx, expired) !== "finished") this.#dedup.addRepeat(hashes, tx, place);
   }
 
   /** Returns the times of the event at this location, if it makes event `i` a duplicate. */
@@ -361,7 +361,7 @@ export class Publisher {
     if (order !== 0) return undefined;
     if (isIdRemembered(tx, { partition, offset, stored }, this.#wallNow)) {
       // If retention removed the event, only its id and due time remain.
-      return { createdAt, at: scheduleTime(bytes, stored.start, stored.end) || stored.due };
+      return { createdAt, at: readScheduleTime(bytes, stored.start, stored.end) || stored.due };
     }
     this.#expired = { partition, offset, stored };
     return undefined;

@@ -6,24 +6,24 @@ import type { Key } from "../../../base/key.ts";
 import { keyU48 } from "../../../base/key.ts";
 import { encodeBytesField } from "../../../base/protobuf.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { FiredStates } from "../changes/fired-states.ts";
+import { FiredEventStateReader } from "../changes/fired-states.ts";
 import type { Delivery } from "../groups/group.ts";
-import type { Catalog } from "../topics/catalog.ts";
-import type { EventChanges } from "../changes/event-changes.ts";
-import { eventError } from "../messages/event-error.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import type { EventChangeService } from "../changes/event-changes.ts";
+import { eventErrorNumber } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
 import type { ChangeCounts } from "../changes/event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { DebounceOptions } from "./debounce.ts";
-import { applyDebounce, isDebounced, predecessorsAt } from "./debounce.ts";
+import { applyDebounce, isDebounced, readPredecessorEvents } from "./debounce.ts";
 import type { PublisherOptions, PublishOutcome } from "./publish.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { SuccessorTracker } from "./successors.ts";
 
-export interface ReplacementParts {
-  readonly catalog: Catalog;
-  readonly changes: EventChanges;
+export interface ReplacementDependencies {
+  readonly catalog: TopicCatalog;
+  readonly changes: EventChangeService;
   readonly successors: SuccessorTracker;
   readonly open: Iterable<Delivery>;
   publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome;
@@ -55,7 +55,7 @@ interface ListedEvent {
  * Scans for events to replace whose id was published too often for the dedup index to list them.
  */
 export async function findUnindexedEvents(
-  { catalog, changes }: ReplacementParts,
+  { catalog, changes }: ReplacementDependencies,
   list: EventList,
   namespaceId: number,
 ): Promise<EventLocation[]> {
@@ -77,7 +77,7 @@ export async function findUnindexedEvents(
 /** Publishes the list and cancels the events whose ids it repeats. */
 export function publishReplacing(
   tx: Transaction,
-  parts: ReplacementParts,
+  parts: ReplacementDependencies,
   events: ReplacementRequest,
 ): ReplacementResult {
   const { catalog, changes, publish } = parts;
@@ -116,15 +116,19 @@ export function publishReplacing(
  * Returns the events as they are to be stored, and the running events that must not be cancelled.
  * The given list gets the real due times, for the receipts.
  */
-function withDebounce(tx: Transaction, parts: ReplacementParts, events: ReplacementRequest) {
+function withDebounce(tx: Transaction, parts: ReplacementDependencies, events: ReplacementRequest) {
   const { list, namespaceId, debounce = {} } = events;
   const spared = new Set<Key>();
   if (!isDebounced(debounce)) return { stored: list, spared };
-  const states = new FiredStates(tx, parts.open);
+  const states = new FiredEventStateReader(tx, parts.open);
   const messages = Array.from({ length: list.count }, () => encodeBytesField(1, ""));
   for (const { topic: ref, id, item } of eventsOf(list, namespaceId)) {
     const topic = parts.catalog.ensure(tx, ref);
-    const predecessors = predecessorsAt(tx, states, parts.changes.locationsOf(topic, id, tx));
+    const predecessors = readPredecessorEvents(
+      tx,
+      states,
+      parts.changes.locationsOf(topic, id, tx),
+    );
     const given = list.bytes.subarray(list.start[item], list.end[item]);
     const { bytes, at, isSuccessor } = applyDebounce(given, predecessors, {
       ...debounce,
@@ -139,7 +143,7 @@ function withDebounce(tx: Transaction, parts: ReplacementParts, events: Replacem
   const stored = new EventList();
   stored.scanBatch(Buffer.concat(messages));
   for (const { item } of eventsOf(list, namespaceId)) {
-    if (stored.error[item] !== eventError.none) throw stored.refusal(item);
+    if (stored.error[item] !== eventErrorNumber.none) throw stored.refusal(item);
   }
   return { stored, spared };
 }
@@ -151,7 +155,7 @@ function locationKey({ partition, offset }: EventLocation): Key {
 /** Yields the valid events of the list. */
 function* eventsOf(list: EventList, namespaceId: number): Generator<ListedEvent> {
   for (let i = 0; i < list.count; i++) {
-    if (list.error[i] !== eventError.none) continue;
+    if (list.error[i] !== eventErrorNumber.none) continue;
     const name = list.bytes.toString("utf8", list.topicStart[i], list.topicEnd[i]);
     const id = list.bytes.toString("utf8", list.idStart[i], list.idEnd[i]);
     yield { topic: topicRef(namespaceId, name), id, item: i };

@@ -10,32 +10,32 @@ import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { EventChanges } from "../changes/event-changes.ts";
-import { FiredStates } from "../changes/fired-states.ts";
+import type { EventChangeService } from "../changes/event-changes.ts";
+import { FiredEventStateReader } from "../changes/fired-states.ts";
 import type { Delivery } from "../groups/group.ts";
-import type { Alarm, Sleeper } from "../timing/alarm.ts";
-import type { Catalog } from "../topics/catalog.ts";
-import { dueSpanKey, dueSpanOf } from "../topics/due-index.ts";
+import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import { dueSpanKey, decodeDueSpan } from "../topics/due-index.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import type { Topic } from "../topics/topic.ts";
-import { predecessorsAt, SUCCESSOR_DUE_TIME } from "./debounce.ts";
+import { readPredecessorEvents, SUCCESSOR_DUE_TIME } from "./debounce.ts";
 
 const WRITE_AGAIN_MS = 1000;
 
-export interface SuccessorTrackerParts {
+export interface SuccessorTrackerDependencies {
   readonly shard: Shard;
   readonly alarm: Alarm;
-  readonly catalog: Catalog;
-  readonly changes: EventChanges;
+  readonly catalog: TopicCatalog;
+  readonly changes: EventChangeService;
   readonly open: Iterable<Delivery>;
 }
 
-export class SuccessorTracker implements Sleeper {
-  readonly #parts: SuccessorTrackerParts;
+export class SuccessorTracker implements AlarmTarget {
+  readonly #parts: SuccessorTrackerDependencies;
   readonly #waitingFor = new Map<Delivery, Set<string>>();
   #unchecked: { readonly topic: Topic; readonly id: string }[] = [];
 
-  constructor(parts: SuccessorTrackerParts) {
+  constructor(parts: SuccessorTrackerDependencies) {
     this.#parts = parts;
   }
 
@@ -43,7 +43,7 @@ export class SuccessorTracker implements Sleeper {
     for (const partition of topic.partitions) {
       const start = dueSpanKey(partition, SUCCESSOR_DUE_TIME, 0);
       for (const row of view.range(start, dueSpanKey(partition, SUCCESSOR_DUE_TIME + 1, 0))) {
-        const { offset, count } = dueSpanOf(row);
+        const { offset, count } = decodeDueSpan(row);
         for (let at = offset; at < offset + count; at++) {
           const { bytes, idStart, idEnd } = must(findStoredEvent(view, partition, at));
           this.check(topic, bytes.toString("utf8", idStart, idEnd));
@@ -81,7 +81,11 @@ export class SuccessorTracker implements Sleeper {
 
   #release(tx: Transaction, topic: Topic, id: string): void {
     const { changes, open } = this.#parts;
-    const events = predecessorsAt(tx, new FiredStates(tx, open), changes.locationsOf(topic, id));
+    const events = readPredecessorEvents(
+      tx,
+      new FiredEventStateReader(tx, open),
+      changes.locationsOf(topic, id),
+    );
     const successor = events.find(({ isSuccessor }) => isSuccessor);
     if (successor === undefined) return;
     const [holder] = events.flatMap((event) => event.holder ?? []);

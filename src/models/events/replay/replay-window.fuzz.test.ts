@@ -3,12 +3,12 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { positionBefore } from "../changes/pending-merge.ts";
-import type { TimePosition } from "../changes/pending-merge.ts";
+import type { DueOrderPosition } from "../changes/pending-merge.ts";
 import { ReplayRange } from "./replay-range.ts";
 import { findReplayWindow } from "./replay-window.ts";
-import type { WindowLimits } from "./replay-window.ts";
-import { ReplayZones } from "./replay-zones.ts";
-import type { ZoneLimits } from "./replay-zones.ts";
+import type { ReplayWindowLimits } from "./replay-window.ts";
+import { FiredLogZoneMap } from "./replay-zones.ts";
+import type { FiredLogZoneLimits } from "./replay-zones.ts";
 
 interface Told {
   readonly at: number;
@@ -17,8 +17,8 @@ interface Told {
 }
 
 interface Limits {
-  readonly window: WindowLimits;
-  readonly zones: ZoneLimits;
+  readonly window: ReplayWindowLimits;
+  readonly zones: FiredLogZoneLimits;
 }
 
 const batch = fc.record({
@@ -52,8 +52,8 @@ async function readAll(
   { window: windowLimits, zones: zoneLimits }: Limits,
 ): Promise<Told[]> {
   const told: Told[] = [];
-  const zones = new ReplayZones(range, zoneLimits);
-  let position: TimePosition | undefined = positionBefore(range.from);
+  const zones = new FiredLogZoneMap(range, zoneLimits);
+  let position: DueOrderPosition | undefined = positionBefore(range.from);
   while (position !== undefined) {
     const steps = findReplayWindow(
       db.shard.durable,

@@ -17,19 +17,19 @@ import { Heap } from "../../../base/heap.ts";
 import { keyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { Block } from "../topics/block.ts";
-import { firedRowEnd, firedRowSpans, firedRowScheduledFrom } from "../topics/fired.ts";
+import { firedRowEndSequence, firedRowSpans, firedRowMinScheduleTime } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
-import type { TimePosition } from "../changes/pending-merge.ts";
-import { mergePending, positionBefore } from "../changes/pending-merge.ts";
+import type { DueOrderPosition } from "../changes/pending-merge.ts";
+import { mergeDueIndexes, positionBefore } from "../changes/pending-merge.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { ReplayRange } from "./replay-range.ts";
-import type { ReplayZones, ReplayZone } from "./replay-zones.ts";
+import type { FiredLogZoneMap, FiredLogZone } from "./replay-zones.ts";
 import type { PartitionDueSpan } from "./span-set.ts";
-import { isSpanBefore, SpanSet } from "./span-set.ts";
+import { isSpanBefore, EarliestSpanHeap } from "./span-set.ts";
 import type { DueSpan } from "../topics/due-span.ts";
-import { scheduleTime } from "../messages/schedule-time.ts";
+import { readScheduleTime } from "../messages/schedule-time.ts";
 
-export interface WindowLimits {
+export interface ReplayWindowLimits {
   /**
    * The number of event ranges to keep while the fired log is read. Up to twice as many are held
    * temporarily.
@@ -42,7 +42,7 @@ export interface WindowLimits {
 }
 
 /** The default limits, with which a replay window takes at most 12 MiB. */
-export const windowLimits: WindowLimits = Object.freeze({
+export const defaultReplayWindowLimits: ReplayWindowLimits = Object.freeze({
   spansMax: 262_144,
   spansMin: 2048,
   pendingMax: 1024,
@@ -54,7 +54,7 @@ export const windowLimits: WindowLimits = Object.freeze({
 const SPANS_PER_STEP = 2048;
 
 /** Events with consecutive offsets and the same schedule time, which is called `due`. */
-export interface ReplaySpan extends PartitionDueSpan {
+export interface ReplayEventRange extends PartitionDueSpan {
   /**
    * Whether the span came from the due index, so that its events may have been rescheduled since.
    */
@@ -66,8 +66,8 @@ export interface ReplaySpan extends PartitionDueSpan {
  */
 export class ReplayWindow {
   /** The position at which the next window starts, or undefined if this is the last window. */
-  readonly next: TimePosition | undefined;
-  readonly #fired: SpanSet;
+  readonly next: DueOrderPosition | undefined;
+  readonly #fired: EarliestSpanHeap;
   /** The ranges of pending events from the due index, in replay order. */
   readonly #pending: readonly PartitionDueSpan[];
   #pendingAt = 0;
@@ -75,8 +75,8 @@ export class ReplayWindow {
   readonly #moved = new Heap<PartitionDueSpan>(isSpanBefore);
 
   constructor(
-    spans: { readonly fired: SpanSet; readonly pending: readonly PartitionDueSpan[] },
-    next: TimePosition | undefined,
+    spans: { readonly fired: EarliestSpanHeap; readonly pending: readonly PartitionDueSpan[] },
+    next: DueOrderPosition | undefined,
   ) {
     this.#fired = spans.fired;
     this.#fired.order(next);
@@ -94,7 +94,7 @@ export class ReplayWindow {
   }
 
   /** Removes and returns the earliest span. */
-  take(): ReplaySpan | undefined {
+  take(): ReplayEventRange | undefined {
     const span = this.#earliest();
     if (span === undefined) return undefined;
     if (span === this.#moved.peek()) this.#moved.pop();
@@ -116,20 +116,20 @@ export class ReplayWindow {
 }
 
 /** Returns whether the span starts after the position. */
-function startsAfter(span: PartitionDueSpan, position: TimePosition): boolean {
+function startsAfter(span: PartitionDueSpan, position: DueOrderPosition): boolean {
   return isSpanBefore({ ...position, count: 0 }, span);
 }
 
 /** Returns the position of the span's last event. */
-function endOf({ due, partition, offset, count }: PartitionDueSpan): TimePosition {
+function endOf({ due, partition, offset, count }: PartitionDueSpan): DueOrderPosition {
   return { due, partition, offset: offset + count - 1 };
 }
 
 /** The state that all windows of a replay share. */
 export interface ReplayPlan {
   readonly range: ReplayRange;
-  readonly zones: ReplayZones;
-  readonly limits: WindowLimits;
+  readonly zones: FiredLogZoneMap;
+  readonly limits: ReplayWindowLimits;
 }
 
 /**
@@ -139,16 +139,16 @@ export interface ReplayPlan {
 export function* findReplayWindow(
   view: ReadView,
   source: ReplayPlan,
-  after: TimePosition,
+  after: DueOrderPosition,
 ): Generator<undefined, ReplayWindow> {
   const { range, zones, limits } = source;
   yield* zones.extend(view);
-  const fired = new SpanSet(limits.spansMax);
+  const fired = new EarliestSpanHeap(limits.spansMax);
   const reading = { range, fired, after, spansMin: limits.spansMin };
   let next = yield* readZones(view, zones.inOrder(after.due), reading);
   const pending: PartitionDueSpan[] = [];
   let left = limits.pendingMax;
-  for (const { partition, due, offset, count } of mergePending(view, range.partitions, after)) {
+  for (const { partition, due, offset, count } of mergeDueIndexes(view, range.partitions, after)) {
     const span = { partition: partition.number, due, offset, count };
     if (due >= range.to || (next !== undefined && startsAfter(span, next))) break;
     const cut = range.cut(partition, span);
@@ -163,8 +163,8 @@ export function* findReplayWindow(
 /** The state of a window while zones (sections of the fired log) are being read into it. */
 interface ZoneReading {
   readonly range: ReplayRange;
-  readonly fired: SpanSet;
-  readonly after: TimePosition;
+  readonly fired: EarliestSpanHeap;
+  readonly after: DueOrderPosition;
   readonly spansMin: number;
 }
 
@@ -174,9 +174,9 @@ interface ZoneReading {
  */
 function* readZones(
   view: ReadView,
-  zones: readonly ReplayZone[],
+  zones: readonly FiredLogZone[],
   reading: ZoneReading,
-): Generator<undefined, TimePosition | undefined> {
+): Generator<undefined, DueOrderPosition | undefined> {
   const { fired, spansMin } = reading;
   let countAt = spansMin;
   let steps = 0;
@@ -199,7 +199,7 @@ function* readZones(
  */
 function* readZone(
   view: ReadView,
-  zone: ReplayZone,
+  zone: FiredLogZone,
   state: { readonly reading: ZoneReading; readonly steps: number },
 ): Generator<undefined, number> {
   const { partition } = zone;
@@ -215,7 +215,7 @@ function* readZone(
         addSpan(state.reading, { partition, span, times });
       }
       if (steps < SPANS_PER_STEP) continue;
-      last = firedRowEnd(row);
+      last = firedRowEndSequence(row);
       break;
     }
     sequence = last;
@@ -260,7 +260,7 @@ function addSpan(
 /** Returns the spans of a fired log row, with schedule times in place of due times. */
 function scheduledSpans(view: ReadView, partition: Partition, row: Row): Iterable<DueSpan> {
   const spans = firedRowSpans(row);
-  return firedRowScheduledFrom(row) === 0 ? spans : lateSpans(view, partition, spans);
+  return firedRowMinScheduleTime(row) === 0 ? spans : lateSpans(view, partition, spans);
 }
 
 /** Yields the spans of events that were published late, reading each event's own schedule time. */
@@ -279,7 +279,7 @@ function* lateSpans(
       const position = offset - (block?.firstOffset ?? 0);
       if (block === undefined || block.isGone(position)) continue;
       const start = block.start(position);
-      const due = scheduleTime(block.bytes, start, start + block.length(position));
+      const due = readScheduleTime(block.bytes, start, start + block.length(position));
       if (due === span.due && offset === span.offset + span.count) {
         span.count++;
         continue;

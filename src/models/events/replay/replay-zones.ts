@@ -11,7 +11,7 @@
 import { keyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { firstSequenceSince } from "../topics/fired-search.ts";
-import { firedRowEnd, firedRowSpans, firedRowScheduledFrom } from "../topics/fired.ts";
+import { firedRowEndSequence, firedRowSpans, firedRowMinScheduleTime } from "../topics/fired.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { ReplayRange } from "./replay-range.ts";
 import { firedKeySequence } from "../topics/rows.ts";
@@ -25,15 +25,18 @@ const ALL_ZONE_SPANS = 65_536;
 /** The number of rows read before the event loop may run (about 1 ms of work). */
 const ROWS_PER_STEP = 1024;
 
-export interface ZoneLimits {
+export interface FiredLogZoneLimits {
   readonly zonesMax: number;
   /** The maximum number of event ranges in a zone before any zones are merged. */
   readonly zoneSpansMax: number;
 }
 
-export const zoneLimits: ZoneLimits = Object.freeze({ zonesMax: 8192, zoneSpansMax: 4096 });
+export const defaultFiredLogZoneLimits: FiredLogZoneLimits = Object.freeze({
+  zonesMax: 8192,
+  zoneSpansMax: 4096,
+});
 
-export interface ReplayZone {
+export interface FiredLogZone {
   readonly partition: Partition;
   /** The range of sequence numbers that the zone covers. */
   readonly start: number;
@@ -44,17 +47,17 @@ export interface ReplayZone {
   spans: number;
 }
 
-export class ReplayZones {
+export class FiredLogZoneMap {
   readonly #range: ReplayRange;
   /** The zones of each partition, ordered by sequence number. */
-  readonly #zones = new Map<Partition, ReplayZone[]>();
+  readonly #zones = new Map<Partition, FiredLogZone[]>();
   /** The sequence number up to which each partition's fired log was read. */
   readonly #read = new Map<Partition, number>();
   readonly #zonesMax: number;
   #zoneSpans: number;
   #count = 0;
 
-  constructor(range: ReplayRange, limits: ZoneLimits = zoneLimits) {
+  constructor(range: ReplayRange, limits: FiredLogZoneLimits = defaultFiredLogZoneLimits) {
     this.#range = range;
     this.#zonesMax = limits.zonesMax;
     const share = Math.floor(ALL_ZONE_SPANS / range.partitions.length);
@@ -70,7 +73,7 @@ export class ReplayZones {
         const start = partition.firedPrefix + keyU48(next);
         for (const row of view.range(start, partition.firedEnd, { limit })) {
           this.#add(partition, row);
-          next = firedRowEnd(row);
+          next = firedRowEndSequence(row);
           limit--;
         }
         this.#read.set(partition, next);
@@ -82,8 +85,8 @@ export class ReplayZones {
   }
 
   /** Discards the zones that end before `time`, and returns the others sorted by start time. */
-  inOrder(time: number): ReplayZone[] {
-    const left: ReplayZone[] = [];
+  inOrder(time: number): FiredLogZone[] {
+    const left: FiredLogZone[] = [];
     for (const [partition, zones] of this.#zones) {
       const kept = zones.filter((zone) => zone.to >= time);
       this.#count -= zones.length - kept.length;
@@ -105,10 +108,10 @@ export class ReplayZones {
       if (due < earliest) earliest = due;
       if (due > latest) latest = due;
     }
-    const scheduledFrom = firedRowScheduledFrom(row);
+    const scheduledFrom = firedRowMinScheduleTime(row);
     if (scheduledFrom > 0) earliest = scheduledFrom;
     if (latest < from || earliest >= to) return;
-    const end = firedRowEnd(row);
+    const end = firedRowEndSequence(row);
     const zone = this.#open(partition, row);
     zone.end = end;
     zone.from = Math.min(zone.from, earliest);
@@ -117,7 +120,7 @@ export class ReplayZones {
   }
 
   /** Returns the zone to which the row belongs, starting a new zone if the last is full. */
-  #open(partition: Partition, [key]: Row): ReplayZone {
+  #open(partition: Partition, [key]: Row): FiredLogZone {
     let zones = this.#zones.get(partition);
     if (zones === undefined) this.#zones.set(partition, (zones = []));
     const last = zones.at(-1);
@@ -135,9 +138,9 @@ export class ReplayZones {
     this.#zoneSpans *= 2;
     this.#count = 0;
     for (const [partition, zones] of this.#zones) {
-      const merged: ReplayZone[] = [];
+      const merged: FiredLogZone[] = [];
       for (let i = 0; i < zones.length; i += 2) {
-        const zone = zones[i] as ReplayZone;
+        const zone = zones[i] as FiredLogZone;
         const next = zones[i + 1];
         if (next !== undefined) {
           zone.end = next.end;

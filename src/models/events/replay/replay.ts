@@ -20,13 +20,13 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Block } from "../topics/block.ts";
 import { findBlock } from "../topics/lookup.ts";
-import type { LongReads } from "../topics/long-reads.ts";
-import type { TimePosition } from "../changes/pending-merge.ts";
+import type { LongReadRunner } from "../topics/long-reads.ts";
+import type { DueOrderPosition } from "../changes/pending-merge.ts";
 import { positionBefore } from "../changes/pending-merge.ts";
 import type { ReplayRange } from "./replay-range.ts";
-import type { ReplayPlan, ReplaySpan, ReplayWindow } from "./replay-window.ts";
-import { findReplayWindow, windowLimits } from "./replay-window.ts";
-import { ReplayZones } from "./replay-zones.ts";
+import type { ReplayPlan, ReplayEventRange, ReplayWindow } from "./replay-window.ts";
+import { findReplayWindow, defaultReplayWindowLimits } from "./replay-window.ts";
+import { FiredLogZoneMap } from "./replay-zones.ts";
 
 /** The limits on the events and bytes that are read ahead in one slice. */
 const SLICE_EVENTS = 256;
@@ -40,10 +40,10 @@ export interface ReplayedEvent {
   readonly createdAt: number;
 }
 
-export interface ReplaySource {
+export interface ReplayDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly reads: LongReads;
+  readonly reads: LongReadRunner;
   /** The replays with an outstanding next() call, which are stopped when the database closes. */
   readonly waiting: Set<Replay>;
 }
@@ -53,16 +53,16 @@ const done: Step = { done: true, value: undefined };
 const nothing = (): void => {};
 
 export class Replay implements AsyncIterableIterator<ReplayedEvent> {
-  readonly #source: ReplaySource;
+  readonly #source: ReplayDependencies;
   readonly #plan: ReplayPlan;
   /** The speed relative to real time, or 0 to replay as fast as the consumer reads. */
   readonly #speed: number;
   /** The number of events that may still be returned. */
   #left: number;
-  #position: TimePosition | undefined;
+  #position: DueOrderPosition | undefined;
   #window: ReplayWindow | undefined;
   /** The range of events that is being read, and the next offset to read in it. */
-  #span: ReplaySpan | undefined;
+  #span: ReplayEventRange | undefined;
   #nextOffset = 0;
   #slice: ReplayedEvent[] = [];
   /**
@@ -82,12 +82,12 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
   #last: Promise<void> = Promise.resolve();
 
   constructor(
-    source: ReplaySource,
+    source: ReplayDependencies,
     range: ReplayRange,
     how: { readonly speed: number; readonly count: number },
   ) {
     this.#source = source;
-    this.#plan = { range, zones: new ReplayZones(range), limits: windowLimits };
+    this.#plan = { range, zones: new FiredLogZoneMap(range), limits: defaultReplayWindowLimits };
     this.#speed = how.speed;
     this.#left = how.count;
     this.#position = positionBefore(range.from);
@@ -176,7 +176,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
     return true;
   }
 
-  async #readWindow(after: TimePosition): Promise<void> {
+  async #readWindow(after: DueOrderPosition): Promise<void> {
     const window = await this.#source.reads.run(async (view, pause) => {
       const steps = findReplayWindow(view, this.#plan, after);
       for (;;) {
@@ -224,13 +224,13 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
   }
 
   /** Handles an event that was rescheduled after the window was built. */
-  #moved({ partition, due: before }: ReplaySpan, offset: number, due: number): void {
+  #moved({ partition, due: before }: ReplayEventRange, offset: number, due: number): void {
     if (due <= before || due >= this.#plan.range.to) return;
     this.#window?.addMoved({ partition, due, offset, count: 1 });
   }
 
   /** Returns the span that contains the next event, or undefined at the end of the window. */
-  #currentSpan(): ReplaySpan | undefined {
+  #currentSpan(): ReplayEventRange | undefined {
     const span = this.#span;
     if (span !== undefined && this.#nextOffset < span.offset + span.count) return span;
     this.#span = this.#window?.take();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { PartitionDueSpan } from "./span-set.ts";
-import { isSpanBefore, SpanSet } from "./span-set.ts";
+import { isSpanBefore, EarliestSpanHeap } from "./span-set.ts";
 
 const span: fc.Arbitrary<PartitionDueSpan> = fc
   .tuple(fc.nat(20), fc.nat(3), fc.nat(1000))
@@ -12,17 +12,17 @@ function sorted(spans: readonly PartitionDueSpan[]): PartitionDueSpan[] {
   return spans.toSorted((a, b) => (isSpanBefore(a, b) ? -1 : 1));
 }
 
-function takeAll(set: SpanSet): PartitionDueSpan[] {
+function takeAll(set: EarliestSpanHeap): PartitionDueSpan[] {
   const taken: PartitionDueSpan[] = [];
   for (let next = set.pop(); next !== undefined; next = set.pop()) taken.push(next);
   return taken;
 }
 
-test("SpanSet keeps the earliest spans, reports its bound, and returns them in order", () => {
+test("EarliestSpanHeap keeps the earliest spans, reports its bound, and returns them in order", () => {
   const spans = fc.uniqueArray(span, { maxLength: 3000, selector: (each) => JSON.stringify(each) });
   fc.assert(
     fc.property(spans, fc.integer({ min: 1, max: 1500 }), fc.nat(20), (all, keptMax, due) => {
-      const set = new SpanSet(keptMax);
+      const set = new EarliestSpanHeap(keptMax);
       for (const each of all) set.add(each);
       const { bound } = set;
       const expected = sorted(all);

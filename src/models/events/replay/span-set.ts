@@ -10,7 +10,7 @@
  * Spans are ordered by (due time, partition, offset), and must not overlap.
  */
 import { assert } from "../../../base/assert.ts";
-import type { TimePosition } from "../changes/pending-merge.ts";
+import type { DueOrderPosition } from "../changes/pending-merge.ts";
 
 const CAPACITY_MIN = 1024;
 
@@ -22,7 +22,7 @@ export interface PartitionDueSpan {
   readonly count: number;
 }
 
-export class SpanSet {
+export class EarliestSpanHeap {
   readonly #keptMax: number;
   #due = new Float64Array(CAPACITY_MIN);
   #offset = new Float64Array(CAPACITY_MIN);
@@ -67,7 +67,7 @@ export class SpanSet {
   }
 
   /** Drops the spans after `next`, if there is one, and puts the others in order. */
-  order(next: TimePosition | undefined): void {
+  order(next: DueOrderPosition | undefined): void {
     if (next !== undefined) this.#dropBehind(next);
     for (let at = (this.#size >> 1) - 1; at >= 0; at--) this.#sink(at, this.#span(at));
     this.#isOrdered = true;
@@ -121,7 +121,7 @@ export class SpanSet {
     return (this.#offset[i] as number) < span.offset;
   }
 
-  #dropBehind({ due, partition, offset }: TimePosition): void {
+  #dropBehind({ due, partition, offset }: DueOrderPosition): void {
     const behind = { due, partition, offset: offset + 1, count: 0 };
     let kept = 0;
     for (let i = 0; i < this.#size; i++) if (this.#isBefore(i, behind)) this.#move(i, kept++);

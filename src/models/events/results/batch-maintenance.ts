@@ -13,16 +13,21 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { EventChanges } from "../changes/event-changes.ts";
+import type { EventChangeService } from "../changes/event-changes.ts";
 import type { EventState } from "../changes/event-state.ts";
 import { isUnfinished } from "../changes/event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { topicRef } from "../messages/topic-ref.ts";
-import type { Alarm, Sleeper } from "../timing/alarm.ts";
-import type { Catalog } from "../topics/catalog.ts";
-import { jsonValue, prefixEnd, readJson, readLastOffset } from "../topics/rows.ts";
+import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import {
+  encodeJsonRowValue,
+  prefixEnd,
+  decodeJsonRowValue,
+  readTrailingKeyOffset,
+} from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { BatchRow, ChildLink, ChildName } from "./batch-rows.ts";
+import type { BatchRow, BatchChildLink, BatchChildRef } from "./batch-rows.ts";
 import {
   batchKeys,
   batchTasksPrefix,
@@ -30,7 +35,7 @@ import {
   allChildrenEnded,
   readJsonRow,
 } from "./batch-rows.ts";
-import type { Outbox, BatchSweepRequest } from "./outbox.ts";
+import type { Outbox, BatchChildrenCheckRequest } from "./outbox.ts";
 
 /**
  * The time in the key of a task that checks a batch's unfinished children. It is 0, so that the
@@ -40,23 +45,23 @@ const SWEEP_AT = 0;
 const EXPIRY_CHECK_MS = { min: 60_000, max: 86_400_000 };
 const WRITE_AGAIN_MS = 1000;
 
-export interface BatchMaintenanceParts {
+export interface BatchMaintenanceDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly alarm: Alarm;
-  readonly catalog: Catalog;
-  readonly changes: EventChanges;
+  readonly catalog: TopicCatalog;
+  readonly changes: EventChangeService;
   readonly outbox: Outbox;
   /** Returns the event's state, or undefined if the event is unknown. */
   stateOf(tip: ReadView, topic: Topic, id: string): EventState | undefined;
 }
 
-export class BatchMaintenance implements Sleeper {
-  readonly #parts: BatchMaintenanceParts;
+export class BatchMaintenance implements AlarmTarget {
+  readonly #parts: BatchMaintenanceDependencies;
   #nextAt = Number.POSITIVE_INFINITY;
   #isRunning = false;
 
-  constructor(parts: BatchMaintenanceParts) {
+  constructor(parts: BatchMaintenanceDependencies) {
     this.#parts = parts;
   }
 
@@ -101,7 +106,7 @@ export class BatchMaintenance implements Sleeper {
     if (task === undefined || task.at > this.#parts.clock.now()) return false;
     tx.useReserve();
     tx.delete(task.key);
-    const batch = readJsonRow<BatchRow>(tx, batchKeys.batch(readLastOffset(task.key)));
+    const batch = readJsonRow<BatchRow>(tx, batchKeys.batch(readTrailingKeyOffset(task.key)));
     if (batch === undefined) return true;
     if (task.at !== SWEEP_AT) {
       const {
@@ -111,7 +116,7 @@ export class BatchMaintenance implements Sleeper {
       } = batch;
       this.#parts.outbox.send(tx, { kind: "probe", namespaceId, topic, id, number });
     } else if (!allChildrenEnded(batch) && this.#sweep(tx, batch, task.chunk)) {
-      tx.put(task.key, jsonValue(task.chunk + 1));
+      tx.put(task.key, encodeJsonRowValue(task.chunk + 1));
     }
     return true;
   }
@@ -122,8 +127,8 @@ export class BatchMaintenance implements Sleeper {
    */
   #sweep(tx: Transaction, batch: BatchRow, chunk: number): boolean {
     const { namespaceId, number, lastTopicId } = batch;
-    const names = readJsonRow<ChildName[]>(tx, batchKeys.chunk(number, chunk)) ?? [];
-    const byTopic = new Map<string, BatchSweepRequest["children"][number][]>();
+    const names = readJsonRow<BatchChildRef[]>(tx, batchKeys.chunk(number, chunk)) ?? [];
+    const byTopic = new Map<string, BatchChildrenCheckRequest["children"][number][]>();
     for (const [at, [topic, id]] of names.entries()) {
       const index = chunk * CHILDREN_PER_CHUNK + at;
       if (tx.get(batchKeys.end(number, index)) === undefined)
@@ -140,13 +145,13 @@ export class BatchMaintenance implements Sleeper {
    * Checks a batch's children on their topic's shard: reports missing children, and cancels the
    * rest if asked.
    */
-  sweepTopic(tx: Transaction, topic: Topic | undefined, sweep: BatchSweepRequest): void {
+  sweepTopic(tx: Transaction, topic: Topic | undefined, sweep: BatchChildrenCheckRequest): void {
     const { changes, stateOf, outbox } = this.#parts;
     const { number, lastTopicId = 0 } = sweep;
     const cancelled: EventLocation[] = [];
     for (const [index, id] of sweep.children) {
       const key = batchKeys.link(topic?.id ?? 0, id);
-      const isLinked = readJsonRow<ChildLink>(tx, key)?.[0] === number;
+      const isLinked = readJsonRow<BatchChildLink>(tx, key)?.[0] === number;
       // Skip a child whose link to the batch is gone: it has already ended, and the message that
       // reports this is in flight.
       if (!isLinked && topic !== undefined && topic.id <= lastTopicId) continue;
@@ -180,7 +185,7 @@ export class BatchMaintenance implements Sleeper {
   }
 
   #plan(tx: Transaction, at: number, number: number): void {
-    tx.put(batchKeys.task(at, number), jsonValue(0));
+    tx.put(batchKeys.task(at, number), encodeJsonRowValue(0));
     tx.onApplied(() => this.#wakeAt(at));
   }
 
@@ -199,5 +204,5 @@ function firstTask(view: ReadView): { key: Key; at: number; chunk: number } | un
   const [row] = view.range(batchTasksPrefix, prefixEnd(batchTasksPrefix), { limit: 1 });
   if (row === undefined) return undefined;
   const [key, value] = row;
-  return { key, at: readKeyU48(key, batchTasksPrefix.length), chunk: readJson(value) };
+  return { key, at: readKeyU48(key, batchTasksPrefix.length), chunk: decodeJsonRowValue(value) };
 }

@@ -5,7 +5,7 @@
  *   0  namespace u32, id text          the batch's number
  *   1  number u48                      BatchRow
  *   1  number u48, 0, chunk u32        [topic, id] of CHILDREN_PER_CHUNK children
- *   1  number u48, 1, index u32        ChildEnd
+ *   1  number u48, 1, index u32        BatchChildOutcome
  *   2  time u48, number u48            a task of batch-maintenance.ts: the next chunk
  *
  * An unfinished child also has a link, [number, index], under its topic and id. The record that
@@ -15,7 +15,7 @@ import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyText, keyU32, keyU48, keyU8 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { batchChildPrefix, batchPrefix, readJson } from "../topics/rows.ts";
+import { batchChildPrefix, batchPrefix, decodeJsonRowValue } from "../topics/rows.ts";
 
 export const CHILDREN_PER_CHUNK = 500;
 
@@ -28,7 +28,7 @@ export interface BatchState {
 }
 
 /** How a child of a batch has ended. */
-export interface ChildEnd {
+export interface BatchChildOutcome {
   readonly state: "done" | "dead" | "cancelled";
   readonly result?: string;
   readonly error?: string;
@@ -48,8 +48,8 @@ export interface BatchRow extends BatchState {
   readonly join: { readonly topic: string; readonly id: string; readonly at: number };
 }
 
-export type ChildName = readonly [topic: string, id: string];
-export type ChildLink = readonly [number: number, index: number];
+export type BatchChildRef = readonly [topic: string, id: string];
+export type BatchChildLink = readonly [number: number, index: number];
 
 export const batchTasksPrefix: Key = batchPrefix + keyU8(2);
 
@@ -68,7 +68,7 @@ export const batchKeys = {
 
 export function readJsonRow<T>(view: ReadView, key: Key): T | undefined {
   const value = view.get(key);
-  return value && readJson<T>(value);
+  return value && decodeJsonRowValue<T>(value);
 }
 
 export function findBatch(view: ReadView, namespaceId: number, id: string): BatchRow | undefined {
@@ -81,22 +81,26 @@ export function allChildrenEnded({ total, done, dead, cancelled }: BatchState): 
 }
 
 /** A child of a batch. */
-export interface BatchChild extends Omit<ChildEnd, "state"> {
+export interface BatchChild extends Omit<BatchChildOutcome, "state"> {
   readonly topic: string;
   readonly id: string;
-  readonly state: ChildEnd["state"] | "unfinished";
+  readonly state: BatchChildOutcome["state"] | "unfinished";
 }
 
 /** Yields the batch's children in their original order, starting at the index `from`. */
-export function* readChildren(view: ReadView, batch: BatchRow, from: number): Iterable<BatchChild> {
-  let names: readonly ChildName[] | undefined;
+export function* readBatchChildren(
+  view: ReadView,
+  batch: BatchRow,
+  from: number,
+): Iterable<BatchChild> {
+  let names: readonly BatchChildRef[] | undefined;
   for (let index = from; index < batch.total; index++) {
     if (names === undefined || index % CHILDREN_PER_CHUNK === 0) {
       const key = batchKeys.chunk(batch.number, Math.floor(index / CHILDREN_PER_CHUNK));
-      names = must(readJsonRow<ChildName[]>(view, key));
+      names = must(readJsonRow<BatchChildRef[]>(view, key));
     }
     const [topic, id] = must(names[index % CHILDREN_PER_CHUNK]);
-    const end = readJsonRow<ChildEnd>(view, batchKeys.end(batch.number, index));
+    const end = readJsonRow<BatchChildOutcome>(view, batchKeys.end(batch.number, index));
     yield { topic, id, state: "unfinished", ...end };
   }
 }

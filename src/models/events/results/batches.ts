@@ -2,7 +2,7 @@
  * Implements batches. A batch consists of child events and a *join*: an event that becomes due when
  * all children have ended.
  *
- * The join is published together with the children, but held (HELD_EVENT_DUE_TIME). So permissions,
+ * The join is published together with the children, but held (INDEFINITE_DUE_TIME). So permissions,
  * quotas and its id are checked at the start, and nothing can reject it when the last child ends.
  *
  * With several shards, a batch's rows are on the meta shard, and the links of its children are
@@ -14,17 +14,23 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DelayedEventFields, EventFields } from "../messages/event-encoder.ts";
 import { withAbsoluteTime } from "../messages/event-encoder.ts";
-import { eventError } from "../messages/event-error.ts";
+import { eventErrorNumber } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
-import { HELD_EVENT_DUE_TIME } from "../messages/schedule-time.ts";
+import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { PublisherOptions, PublishOutcome } from "../publish/publish.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
-import { jsonValue, prefixEnd, readJson } from "../topics/rows.ts";
+import { encodeJsonRowValue, prefixEnd, decodeJsonRowValue } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { BatchMaintenance } from "./batch-maintenance.ts";
-import type { BatchMaintenanceParts } from "./batch-maintenance.ts";
-import type { BatchRow, BatchState, ChildEnd, ChildLink, ChildName } from "./batch-rows.ts";
+import type { BatchMaintenanceDependencies } from "./batch-maintenance.ts";
+import type {
+  BatchRow,
+  BatchState,
+  BatchChildOutcome,
+  BatchChildLink,
+  BatchChildRef,
+} from "./batch-rows.ts";
 import { batchKeys, CHILDREN_PER_CHUNK, allChildrenEnded, readJsonRow } from "./batch-rows.ts";
 import type { OutboxMessage } from "./outbox.ts";
 
@@ -55,26 +61,26 @@ export interface NewBatchChildren extends Publishing {
 }
 
 export interface BatchRecord extends Omit<BatchRow, keyof BatchState> {
-  readonly children: readonly ChildName[];
+  readonly children: readonly BatchChildRef[];
 }
 
-export function batchRecord(batch: NewBatch, number: number, now: number): BatchRecord {
+export function createBatchRecord(batch: NewBatch, number: number, now: number): BatchRecord {
   const { topic, id, at } = withAbsoluteTime(batch.join, now);
-  const children = batch.children.map((child): ChildName => [child.topic, child.id]);
+  const children = batch.children.map((child): BatchChildRef => [child.topic, child.id]);
   return { ...batch, number, children, join: { topic, id, at } };
 }
 
-export interface BatchesParts extends BatchMaintenanceParts {
+export interface BatchCoordinatorDependencies extends BatchMaintenanceDependencies {
   publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome;
 }
 
-export class Batches {
+export class BatchCoordinator {
   readonly maintenance: BatchMaintenance;
-  readonly #parts: BatchesParts;
+  readonly #parts: BatchCoordinatorDependencies;
   readonly #list = new EventList();
   #lastNumber = 0;
 
-  constructor(parts: BatchesParts) {
+  constructor(parts: BatchCoordinatorDependencies) {
     this.#parts = parts;
     this.maintenance = new BatchMaintenance(parts);
   }
@@ -88,7 +94,7 @@ export class Batches {
     const number = this.newNumber(tx);
     this.addChildren(tx, { namespaceId, number, events: children, indexes: [...children.keys()] });
     this.addJoin(tx, { namespaceId, event: join });
-    this.record(tx, batchRecord(batch, number, tx.now));
+    this.record(tx, createBatchRecord(batch, number, tx.now));
     return true;
   }
 
@@ -109,34 +115,37 @@ export class Batches {
         // Reject an id that is already linked to a batch, because a topic without deduplication
         // accepts an id twice.
         if (tx.get(key) !== undefined) throw idInUse(child);
-        tx.put(key, jsonValue([number, must(indexes[from + at])] satisfies ChildLink));
+        tx.put(
+          key,
+          encodeJsonRowValue([number, must(indexes[from + at])] satisfies BatchChildLink),
+        );
       }
     }
   }
 
   addJoin(tx: Transaction, { event, ...how }: Publishing & { readonly event: NewEvent }): void {
     const { topic, id, payload, meta = {}, priority = 0 } = event;
-    this.#publish(tx, [{ topic, id, at: HELD_EVENT_DUE_TIME, payload, meta, priority }], how);
+    this.#publish(tx, [{ topic, id, at: INDEFINITE_DUE_TIME, payload, meta, priority }], how);
   }
 
   record(tx: Transaction, { children, ...batch }: BatchRecord): void {
     const { namespaceId, id, number } = batch;
     const name = batchKeys.name(namespaceId, id);
     if (tx.get(name) !== undefined) throw new CronosError("ALREADY_EXISTS", `Batch ${id} exists`);
-    tx.put(batchKeys.counter, jsonValue(Math.max(number, storedNumber(tx))));
-    tx.put(name, jsonValue(number));
+    tx.put(batchKeys.counter, encodeJsonRowValue(Math.max(number, storedNumber(tx))));
+    tx.put(name, encodeJsonRowValue(number));
     for (let from = 0; from < children.length; from += CHILDREN_PER_CHUNK) {
       const names = children.slice(from, from + CHILDREN_PER_CHUNK);
-      tx.put(batchKeys.chunk(number, from / CHILDREN_PER_CHUNK), jsonValue(names));
+      tx.put(batchKeys.chunk(number, from / CHILDREN_PER_CHUNK), encodeJsonRowValue(names));
     }
     const counts = { total: children.length, done: 0, dead: 0, cancelled: 0 };
     this.#store(tx, { ...batch, ...counts, lastTopicId: this.#parts.catalog.lastTopicId(tx) });
   }
 
   /** Reports the event's end to its batch, if the event is a child that was not counted yet. */
-  count(tx: Transaction, event: { topicId: number; id: string }, end: ChildEnd): void {
+  count(tx: Transaction, event: { topicId: number; id: string }, end: BatchChildOutcome): void {
     const key = batchKeys.link(event.topicId, event.id);
-    const link = readJsonRow<ChildLink>(tx, key);
+    const link = readJsonRow<BatchChildLink>(tx, key);
     if (link === undefined) return;
     tx.delete(key);
     // Use the disk reserve for acknowledgements and cancellations, which free space and so must
@@ -154,7 +163,7 @@ export class Batches {
     const prefix = batchKeys.links(topic.id);
     const numbers = new Set<number>();
     for (const row of tx.range(prefix, prefixEnd(prefix))) {
-      numbers.add(readJson<ChildLink>(row[1])[0]);
+      numbers.add(decodeJsonRowValue<BatchChildLink>(row[1])[0]);
     }
     if (numbers.size > 0) tx.useReserve();
     for (const number of numbers) this.#parts.outbox.send(tx, { kind: "recheck", number });
@@ -176,19 +185,23 @@ export class Batches {
     else if (!allChildrenEnded(batch)) keeper.planSweep(tx, batch.number);
   }
 
-  #count(tx: Transaction, batch: BatchRow, { index, end }: { index: number; end: ChildEnd }): void {
+  #count(
+    tx: Transaction,
+    batch: BatchRow,
+    { index, end }: { index: number; end: BatchChildOutcome },
+  ): void {
     const { number } = batch;
     // Do not count a child twice. Batch maintenance has already counted it if its topic was deleted
     // while this message was in flight.
     if (tx.get(batchKeys.end(number, index)) !== undefined) return;
-    tx.put(batchKeys.end(number, index), jsonValue(end));
+    tx.put(batchKeys.end(number, index), encodeJsonRowValue(end));
     this.#store(tx, { ...batch, [end.state]: batch[end.state] + 1 });
     const isFirstFailure = end.state === "dead" && batch.dead === 0;
     if (isFirstFailure && batch.cancelsRest) this.maintenance.planSweep(tx, number);
   }
 
   #store(tx: Transaction, batch: BatchRow): void {
-    tx.put(batchKeys.batch(batch.number), jsonValue(batch));
+    tx.put(batchKeys.batch(batch.number), encodeJsonRowValue(batch));
     if (!allChildrenEnded(batch)) return;
     this.#parts.outbox.send(tx, { kind: "release", namespaceId: batch.namespaceId, ...batch.join });
     this.maintenance.planExpiry(tx, batch);
@@ -200,7 +213,7 @@ export class Batches {
     // Reschedule the join event only if it still has its placeholder due time. An operator may have
     // cancelled it, or run it early.
     const held = places.filter(({ partition, offset }) => {
-      return findStoredEvent(tx, partition, offset)?.due === HELD_EVENT_DUE_TIME;
+      return findStoredEvent(tx, partition, offset)?.due === INDEFINITE_DUE_TIME;
     });
     const at = Math.max(join.at, Math.min(clock.now(), tx.now));
     changes.changeAt(tx, held, { kind: "reschedule", at });
@@ -214,7 +227,7 @@ export class Batches {
     const topics = new Map<string, Topic>();
     list.encodeAll(events, Math.min(clock.now(), tx.now));
     for (const [at, event] of events.entries()) {
-      if (list.error[at] !== eventError.none) throw list.refusal(at, event);
+      if (list.error[at] !== eventErrorNumber.none) throw list.refusal(at, event);
       if (topics.has(event.topic)) continue;
       const topic = catalog.ensureWhole(tx, topicRef(namespaceId, event.topic));
       catalog.changeJobs(tx, topic, { hasBatches: true });

@@ -3,7 +3,7 @@
  * and describes the failure in tags.
  */
 import type { FailedEvent } from "../groups/retry.ts";
-import { eventError } from "../messages/event-error.ts";
+import { eventErrorNumber } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
 import { RETRY_TAG } from "../messages/retry-policy.ts";
 import { decodeEvent } from "../messages/stored-event.ts";
@@ -16,7 +16,7 @@ const ERROR_CHARACTERS_MAX = 1000;
  * event was itself forwarded, because two topics that name each other would pass it around forever.
  * Throws INVALID_ARGUMENT if the tags do not fit.
  */
-export function deadLetterEvent(
+export function encodeDeadLetterTopicEvent(
   { event: bytes, error, failures }: FailedEvent,
   target: { readonly topic: string; readonly at: number },
 ): Uint8Array | undefined {
@@ -31,6 +31,6 @@ export function deadLetterEvent(
   };
   const list = new EventList();
   list.encodeAll([{ ...target, id, payload, meta: { ...kept, ...failure } }]);
-  if (list.error[0] !== eventError.none) throw list.refusal(0);
+  if (list.error[0] !== eventErrorNumber.none) throw list.refusal(0);
   return list.bytes.subarray(list.start[0], list.end[0]);
 }

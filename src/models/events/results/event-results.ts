@@ -12,11 +12,11 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { ChangedEvent } from "../changes/event-changes.ts";
 import type { EventState } from "../changes/event-state.ts";
 import { combineGroupStates, isUnfinished } from "../changes/event-state.ts";
-import { FiredStates, isPending } from "../changes/fired-states.ts";
+import { FiredEventStateReader, isPending } from "../changes/fired-states.ts";
 import type { EventChange } from "../changes/pending-changes.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery, Group } from "../groups/group.ts";
-import type { Groups } from "../groups/groups.ts";
+import type { GroupRegistry } from "../groups/groups.ts";
 import type { FailedEvent } from "../groups/retry.ts";
 import { decodeFailedEvent, ERROR_BYTES_MAX } from "../groups/retry.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
@@ -25,15 +25,15 @@ import { topicRef } from "../messages/topic-ref.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import { deadLetterKey } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import { Batches } from "./batches.ts";
-import type { BatchesParts } from "./batches.ts";
-import { deadLetterEvent } from "./dead-letter-event.ts";
+import { BatchCoordinator } from "./batches.ts";
+import type { BatchCoordinatorDependencies } from "./batches.ts";
+import { encodeDeadLetterTopicEvent } from "./dead-letter-event.ts";
 import { Outbox } from "./outbox.ts";
-import type { OutboxMessage, OutboxParts } from "./outbox.ts";
+import type { OutboxMessage, OutboxDependencies } from "./outbox.ts";
 import { deleteResultRow, readResultRow, updateResultRow } from "./result-row.ts";
 import { ResultWaiters } from "./result-waiters.ts";
 
-export const WORK_GROUP_DEFAULT = "workers";
+export const WORKER_GROUP_NAME_DEFAULT = "workers";
 
 /** An upper bound of the size of a result row that has no result and no progress. */
 const EMPTY_ROW_BYTES = 64;
@@ -52,9 +52,12 @@ export interface EventResult {
   readonly stack?: string;
 }
 
-export interface ResultsParts extends Omit<BatchesParts, "stateOf" | "outbox"> {
-  readonly isMeta: OutboxParts["isMeta"];
-  readonly groups: Groups;
+export interface EventResultStoreDependencies extends Omit<
+  BatchCoordinatorDependencies,
+  "stateOf" | "outbox"
+> {
+  readonly isMeta: OutboxDependencies["isMeta"];
+  readonly groups: GroupRegistry;
   readonly open: Iterable<Delivery>;
   /** Publishes Event messages, regardless of known ids and quotas. */
   republish(tx: Transaction, topic: TopicRef, events: readonly Uint8Array[]): void;
@@ -66,17 +69,18 @@ interface Acknowledged extends EventLocation {
   readonly result: string | undefined;
 }
 
-export class EventResults {
+export class EventResultStore {
   readonly waiters = new ResultWaiters();
-  readonly batches: Batches;
+  readonly batches: BatchCoordinator;
   readonly outbox: Outbox;
-  readonly #parts: ResultsParts;
+  readonly #parts: EventResultStoreDependencies;
 
-  constructor(parts: ResultsParts) {
+  constructor(parts: EventResultStoreDependencies) {
     this.#parts = parts;
     const outbox = (this.outbox = new Outbox({ ...parts, receive: this.receive.bind(this) }));
-    const stateOf: BatchesParts["stateOf"] = (...args) => this.find(...args)?.value.state;
-    this.batches = new Batches({ ...parts, outbox, stateOf });
+    const stateOf: BatchCoordinatorDependencies["stateOf"] = (...args) =>
+      this.find(...args)?.value.state;
+    this.batches = new BatchCoordinator({ ...parts, outbox, stateOf });
   }
 
   receive(tx: Transaction, message: OutboxMessage): void {
@@ -212,8 +216,8 @@ export class EventResults {
   }
 
   #determinesResult(group: Group): boolean {
-    if (group.name === WORK_GROUP_DEFAULT) return true;
-    return !group.ephemeral && !this.#parts.groups.of(group.topic).has(WORK_GROUP_DEFAULT);
+    if (group.name === WORKER_GROUP_NAME_DEFAULT) return true;
+    return !group.ephemeral && !this.#parts.groups.of(group.topic).has(WORKER_GROUP_NAME_DEFAULT);
   }
 
   #deciding(topic: Topic): Group[] {
@@ -224,7 +228,7 @@ export class EventResults {
 
   #stateAt(tip: ReadView, topic: Topic, place: EventLocation): EventState {
     if (isPending(tip, place)) return "pending";
-    const states = new FiredStates(tip, this.#parts.open);
+    const states = new FiredEventStateReader(tip, this.#parts.open);
     const event = states.find(place);
     const inGroups = this.#deciding(topic).map((group): EventState => {
       const at = group.partitions.get(place.partition.number);
@@ -259,7 +263,7 @@ export class EventResults {
     const id = eventIdOf(failed.event);
     const copy = { kind: "copy", namespaceId, topic, source: name, id } as const;
     try {
-      const event = deadLetterEvent(failed, { topic, at: failed.due });
+      const event = encodeDeadLetterTopicEvent(failed, { topic, at: failed.due });
       if (event) this.outbox.send(tx, { ...copy, event: asBuffer(event).toString("base64") });
     } catch (error) {
       this.#notCopied(copy, error);

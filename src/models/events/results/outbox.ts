@@ -8,13 +8,18 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { topicRef } from "../messages/topic-ref.ts";
-import type { Catalog } from "../topics/catalog.ts";
-import { jsonValue, outboxPrefix, prefixEnd, readLastOffset } from "../topics/rows.ts";
-import type { BatchRow, ChildEnd } from "./batch-rows.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import {
+  encodeJsonRowValue,
+  outboxPrefix,
+  prefixEnd,
+  readTrailingKeyOffset,
+} from "../topics/rows.ts";
+import type { BatchRow, BatchChildOutcome } from "./batch-rows.ts";
 
 /** A message to the meta shard, which has the rows of all batches. */
 export type BatchMessage = { readonly number: number } & (
-  | { readonly kind: "ended"; readonly index: number; readonly end: ChildEnd }
+  | { readonly kind: "ended"; readonly index: number; readonly end: BatchChildOutcome }
   /**
    * Requests a check of the batch's unfinished children, which may have ended without a delivery.
    */
@@ -37,21 +42,21 @@ export type TopicMessage = { readonly namespaceId: number; readonly topic: strin
     | { readonly kind: "release"; readonly id: string; readonly at: number }
     /** Asks whether a batch's join event is still known. */
     | { readonly kind: "probe"; readonly id: string; readonly number: number }
-    | ({ readonly kind: "sweep" } & BatchSweepRequest)
+    | ({ readonly kind: "sweep" } & BatchChildrenCheckRequest)
   );
 
 /**
  * A request to check the children of a batch that are not counted yet. See batch-maintenance.ts.
  */
-export interface BatchSweepRequest extends Pick<BatchRow, "number" | "lastTopicId"> {
+export interface BatchChildrenCheckRequest extends Pick<BatchRow, "number" | "lastTopicId"> {
   readonly children: readonly (readonly [index: number, id: string])[];
   readonly cancels: boolean;
 }
 
 export type OutboxMessage = BatchMessage | TopicMessage;
 
-export interface OutboxParts {
-  readonly catalog: Catalog;
+export interface OutboxDependencies {
+  readonly catalog: TopicCatalog;
   /** Returns whether this is the meta shard or the only shard. */
   readonly isMeta: () => boolean;
   readonly receive: (tx: Transaction, message: OutboxMessage) => void;
@@ -60,10 +65,10 @@ export interface OutboxParts {
 export class Outbox {
   /** Called when a row was added. */
   onAdded = (): void => {};
-  readonly #parts: OutboxParts;
+  readonly #parts: OutboxDependencies;
   #last: number | undefined;
 
-  constructor(parts: OutboxParts) {
+  constructor(parts: OutboxDependencies) {
     this.#parts = parts;
   }
 
@@ -74,8 +79,8 @@ export class Outbox {
     // Only the meta shard handles messages directly. Other shards store them, because a prepared
     // cross-shard transaction may be using the topic.
     if (isHere && isMeta()) return receive(tx, message);
-    this.#last = (this.#last ?? readLastOffset(lastOutboxKey(tx) ?? keyU48(0))) + 1;
-    tx.put(outboxPrefix + keyU48(this.#last), jsonValue(message));
+    this.#last = (this.#last ?? readTrailingKeyOffset(lastOutboxKey(tx) ?? keyU48(0))) + 1;
+    tx.put(outboxPrefix + keyU48(this.#last), encodeJsonRowValue(message));
     return tx.onApplied(() => this.onAdded());
   }
 }

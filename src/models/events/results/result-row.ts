@@ -8,7 +8,12 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Block } from "../topics/block.ts";
 import type { Partition } from "../topics/partition.ts";
-import { jsonValue, readJson, readLastOffset, resultKey } from "../topics/rows.ts";
+import {
+  encodeJsonRowValue,
+  decodeJsonRowValue,
+  readTrailingKeyOffset,
+  resultKey,
+} from "../topics/rows.ts";
 
 export const RESULT_BYTES_MAX = 1024 * 1024;
 export const PROGRESS_BYTES_MAX = 16 * 1024;
@@ -33,11 +38,11 @@ export function checkTextSize(field: string, value: string | undefined, bytesMax
 
 export function readResultRow(view: ReadView, place: EventLocation): ResultRow | undefined {
   const value = view.get(keyAt(place));
-  return value && readJson<ResultRow>(value);
+  return value && decodeJsonRowValue<ResultRow>(value);
 }
 
 export function updateResultRow(tx: Transaction, place: EventLocation, change: ResultRow): void {
-  tx.put(keyAt(place), jsonValue({ ...readResultRow(tx, place), ...change }));
+  tx.put(keyAt(place), encodeJsonRowValue({ ...readResultRow(tx, place), ...change }));
 }
 
 export function deleteResultRow(tx: Transaction, place: EventLocation): void {
@@ -53,7 +58,7 @@ export function deleteResultRows(
   const start = keyAt({ partition, offset: block.firstOffset });
   const end = keyAt({ partition, offset: block.endOffset });
   for (const key of Array.from(tx.range(start, end), (row) => row[0])) {
-    if (positions?.has(readLastOffset(key) - block.firstOffset) !== false) tx.delete(key);
+    if (positions?.has(readTrailingKeyOffset(key) - block.firstOffset) !== false) tx.delete(key);
   }
 }
 

@@ -10,13 +10,13 @@
 import { keyU32 } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Catalog } from "../topics/catalog.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
 import type { DedupMaintenance } from "../dedup/dedup-maintenance.ts";
 import { idsToRetain } from "../dedup/needed-ids.ts";
-import type { LongReads } from "../topics/long-reads.ts";
+import type { LongReadRunner } from "../topics/long-reads.ts";
 import { loadPartition } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { blockPrefix, prefixEnd } from "../topics/rows.ts";
+import { allBlocksPrefix, prefixEnd } from "../topics/rows.ts";
 import { Topic } from "../topics/topic.ts";
 
 /**
@@ -27,16 +27,16 @@ const WAIT_MS_PER_ID = 1;
 
 export class DedupExpiry {
   readonly #shard: Shard;
-  readonly #catalog: Catalog;
+  readonly #catalog: TopicCatalog;
   readonly #dedup: DedupMaintenance;
-  readonly #reads: LongReads;
+  readonly #reads: LongReadRunner;
   #last = { now: 0, waitMs: 0 };
 
   constructor(options: {
     readonly shard: Shard;
-    readonly catalog: Catalog;
+    readonly catalog: TopicCatalog;
     readonly dedup: DedupMaintenance;
-    readonly reads: LongReads;
+    readonly reads: LongReadRunner;
   }) {
     this.#shard = options.shard;
     this.#catalog = options.catalog;
@@ -79,7 +79,7 @@ export class DedupExpiry {
  */
 function partitionsIn(view: ReadView, topic: Topic): readonly Partition[] {
   if (topic.away === undefined) return topic.partitions;
-  const blocks = blockPrefix + keyU32(topic.id);
+  const blocks = allBlocksPrefix + keyU32(topic.id);
   const [block] = view.range(blocks, prefixEnd(blocks), { limit: 1 });
   if (block === undefined) return [];
   const { partitions } = new Topic(topic.ref, { ...topic.row, away: undefined });

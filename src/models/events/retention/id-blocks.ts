@@ -3,10 +3,10 @@
  * in the block, so a block must stay while any of its ids is remembered (known-id.ts), and while
  * any of its events is a retry, a parked event or a dead letter.
  *
- * removeIds() scans each block once, `dedupTtlMs` after it was created. A block that is needed
- * longer gets a *check* row. The row's key has the time at which to examine the block again. Its
- * value is the number of events (u32, little-endian), because a cancellation may split the block in
- * the meantime.
+ * removeExpiredIdBlocks() scans each block once, `dedupTtlMs` after it was created. A block that is
+ * needed longer gets a *check* row. The row's key has the time at which to examine the block again.
+ * Its value is the number of events (u32, little-endian), because a cancellation may split the
+ * block in the meantime.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU48, readKeyU48 } from "../../../base/key.ts";
@@ -17,7 +17,12 @@ import { deleteResultRows } from "../results/result-row.ts";
 import { Block } from "../topics/block.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { blockKeyOffset, idChecksPrefix, prefixEnd, readLastOffset } from "../topics/rows.ts";
+import {
+  blockKeyOffset,
+  idBlockChecksPrefix,
+  prefixEnd,
+  readTrailingKeyOffset,
+} from "../topics/rows.ts";
 
 /** An operation examines no more blocks once it has seen this many events or bytes. */
 const OPERATION_EVENTS = 4096;
@@ -27,14 +32,14 @@ const OPERATION_BYTES = 4 * 1024 * 1024;
  */
 const CHECK_INTERVAL_MS_MIN = 3_600_000;
 
-export interface IdBlock {
+export interface IdOnlyBlock {
   readonly partition: Partition;
   readonly block: Block;
   /** The wall-clock time in Unix milliseconds. */
   readonly now: number;
 }
 
-export interface RemovedIds {
+export interface IdBlockRemovalResult {
   readonly bytes: number;
   /** The offset at which the next call continues. */
   readonly next: number;
@@ -47,7 +52,7 @@ export interface RemovedIds {
 }
 
 /** Returns the earliest time at which a block that contains only ids may be deleted. */
-export function idBlockNeededUntil(view: ReadView, { partition, block, now }: IdBlock): number {
+export function idBlockNeededUntil(view: ReadView, { partition, block, now }: IdOnlyBlock): number {
   const { dedupTtlMs } = partition.topic.settings;
   const offsets = { offset: block.firstOffset, end: block.endOffset };
   if (dedupTtlMs > 0) {
@@ -68,10 +73,12 @@ export function idBlockNeededUntil(view: ReadView, { partition, block, now }: Id
   return now;
 }
 
-/** Schedules another check of the block at `at`, unless removeIds() has yet to scan it. */
+/**
+ * Schedules another check of the block at `at`, unless removeExpiredIdBlocks() has yet to scan it.
+ */
 export function scheduleIdBlockCheck(
   tx: Transaction,
-  { partition, block, now }: IdBlock,
+  { partition, block, now }: IdOnlyBlock,
   at: number,
 ): void {
   if (firstScanAt(partition, block) > now) return;
@@ -87,11 +94,11 @@ export function scheduleIdBlockCheck(
  * due, and a batch of blocks starting at offset `from`. A block that still has events is left to
  * removeFiredEvents().
  */
-export function removeIds(
+export function removeExpiredIdBlocks(
   tx: Transaction,
   partition: Partition,
   { from, now }: { readonly from: number; readonly now: number },
-): RemovedIds {
+): IdBlockRemovalResult {
   const { checks, blocks, ...progress } = blocksToExamine(tx, partition, { from, now });
   // Use the disk reserve, so that on a full disk the small rows that schedule later checks do not
   // prevent the removal of other blocks.
@@ -143,7 +150,7 @@ function blocksToExamine(
     }
     if (isFull()) return { ...found, hasMore: true, nextAt };
     found.checks.push(key);
-    const offset = readLastOffset(key);
+    const offset = readTrailingKeyOffset(key);
     seen.events++;
     const end = keyOf(offset + Buffer.from(count).readUInt32LE());
     for (const row of view.range(keyOf(offset), end)) add(blockOf(row));
@@ -162,7 +169,8 @@ function blocksToExamine(
 }
 
 /**
- * Returns when removeIds() first scans the block: the earliest time at which its ids can expire.
+ * Returns when removeExpiredIdBlocks() first scans the block: the earliest time at which its ids
+ * can expire.
  */
 function firstScanAt(partition: Partition, block: Block): number {
   return block.createdAt + dedupGraceMs(partition) + partition.topic.settings.dedupTtlMs;
@@ -173,7 +181,7 @@ function blockOf([key, value]: Row): Block {
 }
 
 function checksPrefix({ topic, number }: Partition): Key {
-  return idChecksPrefix(topic.id, number);
+  return idBlockChecksPrefix(topic.id, number);
 }
 
 function isOnlyIds(block: Block): boolean {

@@ -13,30 +13,30 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
 import type { DedupMaintenance } from "../dedup/dedup-maintenance.ts";
-import { failedRows, idsToRetain } from "../dedup/needed-ids.ts";
+import { scanFailedEventRows, idsToRetain } from "../dedup/needed-ids.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
 import { blockSize, writeBlock } from "../topics/block.ts";
-import type { Catalog } from "../topics/catalog.ts";
-import type { LongReads } from "../topics/long-reads.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import type { LongReadRunner } from "../topics/long-reads.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { idUpgradeMarkerKey, readLastOffset } from "../topics/rows.ts";
+import { idUpgradeMarkerKey, readTrailingKeyOffset } from "../topics/rows.ts";
 import { idFieldRange } from "./retention.ts";
 
 const OPERATION_BLOCKS = 512;
 
-export interface LostIdsParts {
+export interface RestoreLostIdsDependencies {
   readonly shard: Shard;
-  readonly catalog: Catalog;
+  readonly catalog: TopicCatalog;
   readonly dedup: DedupMaintenance;
-  readonly reads: LongReads;
+  readonly reads: LongReadRunner;
 }
 
 /**
  * Restores the missing ids and blocks. The dedup index must be started; `now` is wall-clock time.
  */
-export function restoreLostIds(parts: LostIdsParts, now: number): void {
+export function restoreLostIds(parts: RestoreLostIdsDependencies, now: number): void {
   const { shard, catalog, dedup, reads } = parts;
   if (shard.tip.get(idUpgradeMarkerKey) !== undefined) return;
   let hasIds = false;
@@ -70,10 +70,11 @@ function restoreBlocks(shard: Shard, partition: Partition): void {
     if (rows.length > 0) shard.run((tx) => putIdBlocks(tx, partition, rows));
     rows = [];
   };
-  for (const row of failedRows(shard.tip, partition)) {
+  for (const row of scanFailedEventRows(shard.tip, partition)) {
     if (row === undefined || rows.length >= OPERATION_BLOCKS) restore();
     if (row === undefined) continue;
-    if (findBlock(shard.tip, partition, readLastOffset(row[0])) === undefined) rows.push(row);
+    if (findBlock(shard.tip, partition, readTrailingKeyOffset(row[0])) === undefined)
+      rows.push(row);
   }
   restore();
 }
@@ -85,7 +86,7 @@ function putIdBlocks(tx: Transaction, partition: Partition, rows: readonly Row[]
   const bytesBefore = partition.bytes;
   tx.onUndone(() => (partition.bytes = bytesBefore));
   for (const [rowKey, value] of rows) {
-    const key = partition.blocksPrefix + keyU48(readLastOffset(rowKey));
+    const key = partition.blocksPrefix + keyU48(readTrailingKeyOffset(rowKey));
     // Several groups may have a row for the same event.
     if (tx.get(key) !== undefined) continue;
     const { event, createdAt, due } = decodeFailedEvent(value);

@@ -9,15 +9,15 @@ import { CronosError } from "../../../base/errors.ts";
 import { partlyAppliedError } from "../../../base/outcome.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { Alarm, Sleeper } from "../timing/alarm.ts";
-import type { Catalog } from "../topics/catalog.ts";
+import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
 import type { DedupExpiry } from "./dedup-expiry.ts";
-import { countHeldBackEvents, removeFiredEvents, minSettledSequence } from "./retention.ts";
+import { countUnremovableEvents, removeFiredEvents, minSettledSequence } from "./retention.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { RetentionRule } from "./retention.ts";
-import { removeIds } from "./id-blocks.ts";
+import { removeExpiredIdBlocks } from "./id-blocks.ts";
 import { expireFinishTimes } from "../dedup/finish-times.ts";
-import type { ExpiredTimes } from "../dedup/finish-times.ts";
+import type { FinishTimeExpiryResult } from "../dedup/finish-times.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { HistoryRows } from "../history/note-rows.ts";
@@ -40,7 +40,7 @@ export interface RetentionTotals {
   readonly bytesFreed: number;
   /**
    * The number of fired events that were kept because a group has not reached them. See
-   * countHeldBackEvents().
+   * countUnremovableEvents().
    */
   readonly eventsHeldBack: number;
 }
@@ -52,11 +52,11 @@ interface Result {
   nextAt: number;
 }
 
-export class RetentionRunner implements Sleeper {
+export class RetentionRunner implements AlarmTarget {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #alarm: Alarm;
-  readonly #catalog: Catalog;
+  readonly #catalog: TopicCatalog;
   readonly #oldIds: DedupExpiry;
   readonly #notes: HistoryRows;
   readonly #onRemoved: (events: number) => void;
@@ -78,7 +78,7 @@ export class RetentionRunner implements Sleeper {
     readonly shard: Shard;
     readonly clock: Clock;
     readonly alarm: Alarm;
-    readonly catalog: Catalog;
+    readonly catalog: TopicCatalog;
     readonly oldIds: DedupExpiry;
     readonly notes: HistoryRows;
     readonly onRemoved: (events: number) => void;
@@ -128,7 +128,7 @@ export class RetentionRunner implements Sleeper {
     let eventsHeldBack = 0;
     for (const topic of this.#topicsOf(options)) {
       for (const partition of partitionsOf(topic, options.partition)) {
-        eventsHeldBack += countHeldBackEvents(this.#shard.tip, partition);
+        eventsHeldBack += countUnremovableEvents(this.#shard.tip, partition);
       }
     }
     return { eventsRemoved, bytesFreed, eventsHeldBack };
@@ -194,7 +194,7 @@ export class RetentionRunner implements Sleeper {
     for (let hasMore = true; hasMore && this.#exists(topic);) {
       const start = from;
       const part = await this.#shard.execute((tx) =>
-        removeIds(tx, partition, { from: start, now }),
+        removeExpiredIdBlocks(tx, partition, { from: start, now }),
       );
       result.bytesFreed += part.bytes;
       from = part.next;
@@ -218,7 +218,9 @@ export class RetentionRunner implements Sleeper {
     let hasKept = false;
     for (let from: number | undefined = 0; from !== undefined && this.#exists(topic);) {
       const range = { from, until: now - dedupTtlMs };
-      const part: ExpiredTimes = this.#shard.run((tx) => expireFinishTimes(tx, partition, range));
+      const part: FinishTimeExpiryResult = this.#shard.run((tx) =>
+        expireFinishTimes(tx, partition, range),
+      );
       hasKept ||= part.hasKept;
       from = part.next;
       if (from !== undefined) await new Promise<void>((resolve) => this.#clock.soon(resolve));

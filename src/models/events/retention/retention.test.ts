@@ -8,7 +8,7 @@ import { Block, blockSize, writeBlock } from "../topics/block.ts";
 import { appendFiredLog, readFiredLog } from "../topics/fired.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import type { RetentionRule } from "./retention.ts";
-import { removeIds } from "./id-blocks.ts";
+import { removeExpiredIdBlocks } from "./id-blocks.ts";
 import { removeFiredEvents } from "./retention.ts";
 
 const everything: Omit<RetentionRule, "now"> = {
@@ -73,7 +73,7 @@ test("removeFiredEvents() applies the limits on firing time, bytes and offset", 
   assert.deepEqual(fixture.stored(), [7]);
 });
 
-test("removeFiredEvents() keeps ids until dedupTtlMs has passed, then removeIds() deletes them", () => {
+test("removeFiredEvents() keeps ids until dedupTtlMs has passed, then removeExpiredIdBlocks() deletes them", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10, 10, 90]);
   fixture.fire(10);
@@ -83,7 +83,7 @@ test("removeFiredEvents() keeps ids until dedupTtlMs has passed, then removeIds(
   assert.equal(idAt(fixture, 0), "e0");
   assert.equal(idAt(fixture, 1), "e1");
   const ids = (now: number) =>
-    fixture.store.run((tx) => removeIds(tx, fixture.partition, { from: 0, now }));
+    fixture.store.run((tx) => removeExpiredIdBlocks(tx, fixture.partition, { from: 0, now }));
   assert.deepEqual(ids(2000), { bytes: 0, next: 3, hasMore: false, nextAt: Infinity });
   fixture.fire(90);
   fixture.settle(3);
@@ -173,7 +173,7 @@ test("an undone removeFiredEvents() leaves the partition's counters unchanged", 
   assert.deepEqual(remove(fixture), [1]);
 });
 
-test("removeIds() examines a batch of blocks, and continues after it", () => {
+test("removeExpiredIdBlocks() examines a batch of blocks, and continues after it", () => {
   const fixture = new PartitionFixture();
   for (let block = 0; block < 100; block++) fixture.publish(Array.from({ length: 100 }, () => 10));
   fixture.fire(10);
@@ -185,7 +185,7 @@ test("removeIds() examines a batch of blocks, and continues after it", () => {
   let from = 0;
   for (let hasMore = true; hasMore;) {
     const options = { from, now: 9999 };
-    const part = fixture.store.run((tx) => removeIds(tx, fixture.partition, options));
+    const part = fixture.store.run((tx) => removeExpiredIdBlocks(tx, fixture.partition, options));
     from = part.next;
     hasMore = part.hasMore;
     parts.push(hasMore);

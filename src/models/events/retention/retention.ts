@@ -16,8 +16,8 @@ import { deleteResultRows } from "../results/result-row.ts";
 import type { Block } from "../topics/block.ts";
 import { blockSize, writeBlock } from "../topics/block.ts";
 import { FieldReader } from "../messages/field-reader.ts";
-import type { FiredRowCut } from "../topics/fired.ts";
-import { cutFiredRow, firedRowSpans, firedRowTime, firstFiredSequence } from "../topics/fired.ts";
+import type { FiredRowTrim } from "../topics/fired.ts";
+import { trimFiredRow, firedRowSpans, firedRowTime, firstFiredSequence } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -69,7 +69,7 @@ export function minSettledSequence(partition: Partition): number {
  * Counts the fired events that retention must keep: the first event that a group still needs, and
  * all later events.
  */
-export function countHeldBackEvents(view: ReadView, partition: Partition): number {
+export function countUnremovableEvents(view: ReadView, partition: Partition): number {
   return (
     partition.nextSequence -
     Math.max(minSettledSequence(partition), firstFiredSequence(view, partition))
@@ -88,7 +88,7 @@ export function removeFiredEvents(
   );
   const bytesBefore = partition.bytes;
   const removal = new Removal(tx, { partition, now: rule.now });
-  const cuts: FiredRowCut[] = [];
+  const cuts: FiredRowTrim[] = [];
   let youngAt: number | undefined;
   for (const row of tx.range(partition.firedPrefix, partition.firedEnd)) {
     const isOld = firedRowTime(row) <= rule.firedBefore;
@@ -121,7 +121,7 @@ export function removeFiredEvents(
   tx.onUndone(() => {
     partition.bytes = bytesBefore;
   });
-  for (const cut of cuts) cutFiredRow(tx, partition, cut);
+  for (const cut of cuts) trimFiredRow(tx, partition, cut);
   removal.store();
   // The checkpoint preserves the next sequence number, even if the fired log is now empty.
   putCheckpoint(tx, partition);

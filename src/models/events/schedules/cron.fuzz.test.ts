@@ -5,7 +5,7 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { lastInstant, nextInstant } from "./cron.ts";
+import { lastCronInstant, nextCronInstant } from "./cron.ts";
 
 const minuteMs = 60_000;
 const windowMinutes = 48 * 60;
@@ -57,7 +57,7 @@ const clocks = changes.map(([zone, day]) => {
   return { zone, start, shown: wallClock(zone, start) };
 });
 
-test("nextInstant() and lastInstant() of intervals match the local time", () => {
+test("nextCronInstant() and lastCronInstant() of intervals match the local time", () => {
   fc.assert(
     fc.property(fc.constantFrom(...clocks), pattern, (clock, { minuteStep, hours }) => {
       const cron = `*/${minuteStep} ${hours === undefined ? "*" : hours.join("-")} * * *`;
@@ -68,11 +68,11 @@ test("nextInstant() and lastInstant() of intervals match the local time", () => 
         return matches ? [clock.start + at * minuteMs] : [];
       });
       const found: number[] = [];
-      let instant = nextInstant(rule, clock.start - 1);
+      let instant = nextCronInstant(rule, clock.start - 1);
       while (instant !== undefined && instant < clock.start + windowMinutes * minuteMs) {
-        if (found.length % 16 === 0) assert.equal(lastInstant(rule, instant + 999), instant);
+        if (found.length % 16 === 0) assert.equal(lastCronInstant(rule, instant + 999), instant);
         found.push(instant);
-        instant = nextInstant(rule, instant);
+        instant = nextCronInstant(rule, instant);
       }
       assert.deepEqual(found, expected);
     }),
@@ -80,7 +80,7 @@ test("nextInstant() and lastInstant() of intervals match the local time", () => 
   );
 });
 
-test("nextInstant() of a fixed time comes once a day, however the clocks change", () => {
+test("nextCronInstant() of a fixed time comes once a day, however the clocks change", () => {
   const time = fc.record({
     hour: fc.integer({ min: 0, max: 23 }),
     minute: fc.integer({ min: 0, max: 59 }),
@@ -89,13 +89,13 @@ test("nextInstant() of a fixed time comes once a day, however the clocks change"
     fc.property(fc.constantFrom(...clocks), time, (clock, { hour, minute }) => {
       const rule = { cron: `${minute} ${hour} * * *`, timeZone: clock.zone };
       const dayOf = new Intl.DateTimeFormat("en-GB", { timeZone: clock.zone, day: "numeric" });
-      let instant = nextInstant(rule, clock.start) ?? 0;
+      let instant = nextCronInstant(rule, clock.start) ?? 0;
       for (let run = 0; run < 4; run++) {
-        const next = nextInstant(rule, instant) ?? 0;
+        const next = nextCronInstant(rule, instant) ?? 0;
         const hours = (next - instant) / 3_600_000;
         assert.ok(hours >= 22.5 && hours <= 25, `${hours} hours`);
         assert.notEqual(dayOf.format(instant), dayOf.format(next));
-        assert.equal(lastInstant(rule, next - 1), instant);
+        assert.equal(lastCronInstant(rule, next - 1), instant);
         instant = next;
       }
     }),

@@ -5,9 +5,9 @@ import {
   CRON_CHARACTERS_MAX,
   checkCronRule,
   isSameRule,
-  lastInstant,
-  nextInstant,
-  previewInstants,
+  lastCronInstant,
+  nextCronInstant,
+  previewCronInstants,
 } from "./cron.ts";
 
 /** A line in a zone, the moment to start after, and the instants that follow, all in UTC. */
@@ -20,12 +20,12 @@ function iso(instant: number): string {
 function checkCases(cases: readonly Case[]): void {
   for (const [timeZone, cron, from, instants] of cases) {
     const options = { count: instants.length, from: Date.parse(from) };
-    const found = previewInstants({ cron, timeZone }, options);
+    const found = previewCronInstants({ cron, timeZone }, options);
     assert.deepEqual(found.map(iso), instants, `${cron} in ${timeZone}`);
   }
 }
 
-test("nextInstant() of lines with five fields, six fields, names and nicknames", () => {
+test("nextCronInstant() of lines with five fields, six fields, names and nicknames", () => {
   checkCases([
     ["UTC", "*/20 * * * *", "2025-01-01T00:00Z", ["2025-01-01T00:20Z", "2025-01-01T00:40Z"]],
     ["UTC", "0 9 * * MON-FRI", "2025-01-03T09:00Z", ["2025-01-06T09:00Z", "2025-01-07T09:00Z"]],
@@ -40,7 +40,7 @@ test("nextInstant() of lines with five fields, six fields, names and nicknames",
   ]);
 });
 
-test("nextInstant() handles leap years, even decades ahead", () => {
+test("nextCronInstant() handles leap years, even decades ahead", () => {
   const centuries = ["2096-02-29T00:00Z", "2104-02-29T00:00Z"];
   const mondays = ["2044-02-29T00:00Z", "2072-02-29T00:00Z", "2112-02-29T00:00Z"];
   checkCases([
@@ -51,7 +51,7 @@ test("nextInstant() handles leap years, even decades ahead", () => {
   ]);
 });
 
-test("nextInstant() of fixed times in the missing hour is the end of the gap, once", () => {
+test("nextCronInstant() of fixed times in the missing hour is the end of the gap, once", () => {
   const once = ["2025-03-30T01:00Z", "2025-03-31T00:30Z"];
   const list = ["2025-03-30T01:00Z", "2025-03-31T00:15Z", "2025-03-31T00:45Z"];
   const lordHowe = ["2025-10-04T15:30Z", "2025-10-05T15:15Z"];
@@ -64,7 +64,7 @@ test("nextInstant() of fixed times in the missing hour is the end of the gap, on
   ]);
 });
 
-test("nextInstant() of a fixed time in a repeated hour is its first occurrence", () => {
+test("nextCronInstant() of a fixed time in a repeated hour is its first occurrence", () => {
   const berlin = ["2025-10-26T00:30Z", "2025-10-27T01:30Z"];
   const lordHowe = ["2025-04-05T14:45Z", "2025-04-06T15:15Z"];
   checkCases([
@@ -74,7 +74,7 @@ test("nextInstant() of a fixed time in a repeated hour is its first occurrence",
   ]);
 });
 
-test("nextInstant() of intervals leaves out the gap and runs in both passes", () => {
+test("nextCronInstant() of intervals leaves out the gap and runs in both passes", () => {
   const spring = ["2025-03-30T00:30Z", "2025-03-30T01:00Z", "2025-03-30T01:30Z"];
   const autumn = ["2025-10-26T00:30Z", "2025-10-26T01:00Z", "2025-10-26T01:30Z"];
   const inTheHour = ["2025-10-26T00:30Z", "2025-10-26T01:00Z", "2025-10-26T01:30Z"];
@@ -87,56 +87,59 @@ test("nextInstant() of intervals leaves out the gap and runs in both passes", ()
   ]);
 });
 
-test("nextInstant() leaves out fixed times in a gap that reaches midnight", () => {
+test("nextCronInstant() leaves out fixed times in a gap that reaches midnight", () => {
   checkCases([["America/Nuuk", "30 23 * * *", "2025-03-29T12:00Z", ["2025-03-31T00:30Z"]]]);
 });
 
-test("nextInstant() is later than `after`, and within startAt and endAt", () => {
+test("nextCronInstant() is later than `after`, and within startAt and endAt", () => {
   const at = Date.parse("2025-06-01T12:00:00Z");
   const rule = { cron: "* * * * * *", timeZone: "UTC" };
-  assert.equal(nextInstant(rule, at - 1), at);
-  assert.equal(nextInstant(rule, at), at + 1000);
-  assert.equal(nextInstant(rule, at + 999), at + 1000);
-  assert.equal(nextInstant({ ...rule, startAt: at }, 0), at);
-  assert.equal(nextInstant({ ...rule, startAt: at + 1 }, 0), at + 1000);
-  assert.equal(nextInstant({ ...rule, startAt: at }, at + 5000), at + 6000);
-  assert.equal(nextInstant({ ...rule, endAt: at + 1 }, at - 1), at);
-  assert.equal(nextInstant({ ...rule, endAt: at }, at - 1), undefined);
-  assert.equal(nextInstant({ ...rule, startAt: at, endAt: at }, 0), undefined);
+  assert.equal(nextCronInstant(rule, at - 1), at);
+  assert.equal(nextCronInstant(rule, at), at + 1000);
+  assert.equal(nextCronInstant(rule, at + 999), at + 1000);
+  assert.equal(nextCronInstant({ ...rule, startAt: at }, 0), at);
+  assert.equal(nextCronInstant({ ...rule, startAt: at + 1 }, 0), at + 1000);
+  assert.equal(nextCronInstant({ ...rule, startAt: at }, at + 5000), at + 6000);
+  assert.equal(nextCronInstant({ ...rule, endAt: at + 1 }, at - 1), at);
+  assert.equal(nextCronInstant({ ...rule, endAt: at }, at - 1), undefined);
+  assert.equal(nextCronInstant({ ...rule, startAt: at, endAt: at }, 0), undefined);
 });
 
-test("nextInstant() ends with the years that keys can hold", () => {
+test("nextCronInstant() ends with the years that keys can hold", () => {
   const rule = { cron: "0 0 1 1 *", timeZone: "Europe/Berlin" };
-  assert.equal(nextInstant(rule, 2 ** 48 - 1), undefined);
-  assert.ok((nextInstant(rule, Date.UTC(9000, 0, 1)) ?? 0) < 2 ** 48);
+  assert.equal(nextCronInstant(rule, 2 ** 48 - 1), undefined);
+  assert.ok((nextCronInstant(rule, Date.UTC(9000, 0, 1)) ?? 0) < 2 ** 48);
 });
 
-test("lastInstant() is at or before `until`, and within startAt and endAt", () => {
+test("lastCronInstant() is at or before `until`, and within startAt and endAt", () => {
   const at = Date.parse("2025-06-01T12:00:00Z");
   const rule = { cron: "0 12 * * *", timeZone: "UTC" };
-  assert.equal(lastInstant(rule, at), at);
-  assert.equal(lastInstant(rule, at + 999), at);
-  assert.equal(lastInstant(rule, at - 1), at - 24 * 3_600_000);
-  assert.equal(lastInstant({ ...rule, startAt: at }, at + 1), at);
-  assert.equal(lastInstant({ ...rule, startAt: at + 1 }, at + 1), undefined);
-  assert.equal(lastInstant({ ...rule, endAt: at + 1 }, at + 1e9), at);
-  assert.equal(lastInstant({ ...rule, endAt: at }, at + 1e9), at - 24 * 3_600_000);
+  assert.equal(lastCronInstant(rule, at), at);
+  assert.equal(lastCronInstant(rule, at + 999), at);
+  assert.equal(lastCronInstant(rule, at - 1), at - 24 * 3_600_000);
+  assert.equal(lastCronInstant({ ...rule, startAt: at }, at + 1), at);
+  assert.equal(lastCronInstant({ ...rule, startAt: at + 1 }, at + 1), undefined);
+  assert.equal(lastCronInstant({ ...rule, endAt: at + 1 }, at + 1e9), at);
+  assert.equal(lastCronInstant({ ...rule, endAt: at }, at + 1e9), at - 24 * 3_600_000);
 });
 
-test("previewInstants() gives count instants, fewer when the rule ends", () => {
+test("previewCronInstants() gives count instants, fewer when the rule ends", () => {
   const from = Date.parse("2025-06-01T12:00:00Z");
   const rule = { cron: "@hourly", timeZone: "UTC", endAt: from + 3 * 3_600_000 };
-  const instants = previewInstants(rule, { count: 10, from });
+  const instants = previewCronInstants(rule, { count: 10, from });
   assert.deepEqual(instants.map(iso), ["2025-06-01T13:00Z", "2025-06-01T14:00Z"]);
   for (const count of [0, -1, 1.5, 1001, NaN]) {
-    const preview = (): number[] => previewInstants(rule, { count, from });
+    const preview = (): number[] => previewCronInstants(rule, { count, from });
     assert.throws(preview, /count must be an integer from 1 to 1000: got /);
   }
   for (const time of [-1, 1.5, NaN, Infinity, 2 ** 48]) {
     const options = { count: 1, from };
-    assert.throws(() => previewInstants(rule, { count: 1, from: time }), /from must be/);
-    assert.throws(() => previewInstants({ ...rule, startAt: time }, options), /startAt must be/);
-    assert.throws(() => previewInstants({ ...rule, endAt: time }, options), /endAt must be/);
+    assert.throws(() => previewCronInstants(rule, { count: 1, from: time }), /from must be/);
+    assert.throws(
+      () => previewCronInstants({ ...rule, startAt: time }, options),
+      /startAt must be/,
+    );
+    assert.throws(() => previewCronInstants({ ...rule, endAt: time }, options), /endAt must be/);
   }
   assert.throws(() => checkCronRule({ ...rule, startAt: 9, endAt: 9 }), /endAt .* from 10 to/);
 });
@@ -182,7 +185,7 @@ test("checkCronRule() shows the expected form of an invalid @every line", () => 
   assert.throws(() => checkCronRule({ cron: "@every 90m", timeZone: "x" }), /timeZone must/);
 });
 
-test("nextInstant() of an @every line ignores time zones and clock changes", () => {
+test("nextCronInstant() of an @every line ignores time zones and clock changes", () => {
   for (const timeZone of ["UTC", "Europe/Berlin"]) {
     checkCases([
       [timeZone, "@every 90m", "2025-03-30T00:00Z", ["2025-03-30T01:30Z", "2025-03-30T03:00Z"]],
@@ -191,18 +194,18 @@ test("nextInstant() of an @every line ignores time zones and clock changes", () 
   }
 });
 
-test("nextInstant() and lastInstant() of an @every line count from startAt, up to endAt", () => {
+test("nextCronInstant() and lastCronInstant() of an @every line count from startAt, up to endAt", () => {
   const at = Date.parse("2025-06-01T12:00:00.123Z");
   const rule = { cron: "@every 1m", timeZone: "UTC", startAt: at, endAt: at + 120_000 };
-  assert.equal(nextInstant(rule, 0), at);
-  assert.equal(nextInstant(rule, at), at + 60_000);
-  assert.equal(nextInstant(rule, at + 60_000), undefined);
-  assert.equal(lastInstant(rule, at - 1), undefined);
-  assert.equal(lastInstant(rule, at), at);
-  assert.equal(lastInstant(rule, at + 59_999), at);
-  assert.equal(lastInstant(rule, at + 1e9), at + 60_000);
+  assert.equal(nextCronInstant(rule, 0), at);
+  assert.equal(nextCronInstant(rule, at), at + 60_000);
+  assert.equal(nextCronInstant(rule, at + 60_000), undefined);
+  assert.equal(lastCronInstant(rule, at - 1), undefined);
+  assert.equal(lastCronInstant(rule, at), at);
+  assert.equal(lastCronInstant(rule, at + 59_999), at);
+  assert.equal(lastCronInstant(rule, at + 1e9), at + 60_000);
   const endless = { cron: "@every 366d", timeZone: "UTC" };
-  assert.equal(nextInstant(endless, 2 ** 48 - 1), undefined);
+  assert.equal(nextCronInstant(endless, 2 ** 48 - 1), undefined);
 });
 
 test("isSameRule() ignores whitespace and letter case", () => {
@@ -214,11 +217,11 @@ test("isSameRule() ignores whitespace and letter case", () => {
   assert.ok(!isSameRule(rule, { ...rule, endAt: 5 }));
 });
 
-test("nextInstant() is correct for more lines than the cache holds", () => {
+test("nextCronInstant() is correct for more lines than the cache holds", () => {
   const from = Date.parse("2025-06-01T00:00:00Z");
   for (let each = 0; each < 1200; each++) {
     const minute = each % 1100;
     const rule = { cron: `${minute % 60} ${Math.floor(minute / 60)} * * *`, timeZone: "UTC" };
-    assert.equal(nextInstant(rule, from - 1), from + minute * 60_000);
+    assert.equal(nextCronInstant(rule, from - 1), from + minute * 60_000);
   }
 });

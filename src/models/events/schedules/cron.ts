@@ -82,7 +82,7 @@ function normalize(text: string): string {
  * Returns the rule's first instant after `after` (Unix ms), or undefined if there is none before
  * the end of the rule or of the year 9998. The rule must have passed checkCronRule().
  */
-export function nextInstant(rule: CronRule, after: number): number | undefined {
+export function nextCronInstant(rule: CronRule, after: number): number | undefined {
   const from = Math.max(after, (rule.startAt ?? -Infinity) - 1);
   const paceMs = parseIntervalRule(rule.cron);
   const instant =
@@ -98,7 +98,7 @@ export function nextInstant(rule: CronRule, after: number): number | undefined {
 /**
  * Returns the rule's last instant at or before `until` (Unix ms), or undefined if there is none.
  */
-export function lastInstant(rule: CronRule, until: number): number | undefined {
+export function lastCronInstant(rule: CronRule, until: number): number | undefined {
   const before = Math.min(until + 1, rule.endAt ?? Infinity);
   const paceMs = parseIntervalRule(rule.cron);
   const instant =
@@ -109,7 +109,7 @@ export function lastInstant(rule: CronRule, until: number): number | undefined {
 }
 
 /** Validates its arguments, and returns up to `count` instants of the rule after `from`. */
-export function previewInstants(
+export function previewCronInstants(
   rule: CronRule,
   { count, from }: { readonly count: number; readonly from: number },
 ): number[] {
@@ -117,9 +117,9 @@ export function previewInstants(
   checkInteger("count", count, { min: 1, max: PREVIEW_COUNT_MAX });
   checkInteger("from", from, { min: 0, max: keyU48Max });
   const instants: number[] = [];
-  let instant = nextInstant(rule, from);
+  let instant = nextCronInstant(rule, from);
   while (instant !== undefined && instants.push(instant) < count) {
-    instant = nextInstant(rule, instant);
+    instant = nextCronInstant(rule, instant);
   }
   return instants;
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OCCURRENCES_PER_STEP_MAX, dueOccurrences } from "./due-occurrences.ts";
-import { scheduleDefinition } from "./schedule.ts";
+import { toScheduleDefinition } from "./schedule.ts";
 import type { MissedPolicy, Schedule, ScheduleInput } from "./schedule.ts";
 
 const start = Date.parse("2025-06-01T12:00:00Z");
@@ -11,14 +11,14 @@ const policies: readonly MissedPolicy[] = ["skip", "fire-once", "fire-all"];
 function schedule(fields: Partial<ScheduleInput>, nextAt: number | undefined = start): Schedule {
   const input = { topic: "t", name: "n", cron: "* * * * *", payload: "x", ...fields };
   const progress = nextAt === undefined ? { runs: 0 } : { runs: 0, nextAt };
-  return { ...scheduleDefinition(input), ...progress };
+  return { ...toScheduleDefinition(input), ...progress };
 }
 
 test("dueOccurrences() returns nothing before the next instant, or if there is none", () => {
   for (const missed of policies) {
     const before = dueOccurrences(schedule({ missed }), start - 1);
     assert.deepEqual(before, { occurrences: [], next: start });
-    const ended = dueOccurrences(scheduleDefinition(schedule({ missed })), start);
+    const ended = dueOccurrences(toScheduleDefinition(schedule({ missed })), start);
     assert.deepEqual(ended, { occurrences: [], next: undefined });
   }
 });

@@ -12,7 +12,7 @@
  * If nothing is missed, all three publish every occurrence. The work does not grow with the
  * downtime, except for fire-all, which catches up in steps.
  */
-import { lastInstant, nextInstant } from "./cron.ts";
+import { lastCronInstant, nextCronInstant } from "./cron.ts";
 import type { ScheduleDefinition } from "./schedule.ts";
 
 /** An occurrence of a `skip` schedule that is this late is dropped. */
@@ -48,9 +48,9 @@ export function dueOccurrences(schedule: ScheduleWithNextRun, now: number): DueO
   if (schedule.missed === "fire-all" && isClockSet) return everyMissed(schedule, nextAt, now);
   // Never go back before `nextAt`, which may be later than the rule's last instant if the time
   // zone's rules changed since it was stored.
-  const newest = Math.max(nextAt, lastInstant(schedule, now) ?? nextAt);
+  const newest = Math.max(nextAt, lastCronInstant(schedule, now) ?? nextAt);
   const isDropped = schedule.missed === "skip" && now - newest >= MISSED_AFTER_MS;
-  return { occurrences: isDropped ? [] : [newest], next: nextInstant(schedule, now) };
+  return { occurrences: isDropped ? [] : [newest], next: nextCronInstant(schedule, now) };
 }
 
 function everyMissed(schedule: ScheduleDefinition, nextAt: number, now: number): DueOccurrences {
@@ -60,7 +60,7 @@ function everyMissed(schedule: ScheduleDefinition, nextAt: number, now: number):
   let next: number | undefined = nextAt;
   while (next !== undefined && next <= now && occurrences.length < countMax) {
     occurrences.push(next);
-    next = nextInstant(schedule, next);
+    next = nextCronInstant(schedule, next);
   }
   return { occurrences, next };
 }

@@ -10,14 +10,14 @@ import type { Key } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { isUnfinished } from "../changes/event-state.ts";
-import { FiredStates, eventStateAt } from "../changes/fired-states.ts";
+import { FiredEventStateReader, eventStateAt } from "../changes/fired-states.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import { scheduleKeyName, scheduleKeyTopic } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 
 /** A group without workers for this long is abandoned. An ordinary deployment takes less time. */
-export const ABANDONED_MS = 10 * 60_000;
+export const GROUP_ABANDONED_AFTER_MS = 10 * 60_000;
 /** Shorter absences cause no warning, because workers that restart or poll are briefly absent. */
 const ABSENT_MS = 60_000;
 /**
@@ -26,7 +26,7 @@ const ABSENT_MS = 60_000;
  */
 const WARN_INTERVAL_MS = 3_600_000;
 
-export interface OverlapCheckOptions {
+export interface ScheduleOverlapCheckerOptions {
   readonly clock: Pick<Clock, "now">;
   readonly topicOf: (id: number) => Topic | undefined;
   readonly groupsOf: (topic: Topic) => Iterable<Group>;
@@ -51,8 +51,8 @@ interface Warning {
   readonly text: string;
 }
 
-export class OverlapCheck {
-  readonly #options: OverlapCheckOptions;
+export class ScheduleOverlapChecker {
+  readonly #options: ScheduleOverlapCheckerOptions;
   /** The time at which the database was opened. Workers could not connect earlier. */
   readonly #openedAt: number;
   readonly #warnedAt = {
@@ -60,7 +60,7 @@ export class OverlapCheck {
     continues: new WeakMap<Group | Topic, number>(),
   };
 
-  constructor(options: OverlapCheckOptions) {
+  constructor(options: ScheduleOverlapCheckerOptions) {
     this.#options = options;
     this.#openedAt = options.clock.now();
   }
@@ -81,7 +81,7 @@ export class OverlapCheck {
     const { behind, finished } = this.#progressOf(tx, run);
     const isDoneElsewhere = finished > 0;
     const isAbandoned = (group: Group): boolean => {
-      return !group.isPaused && this.#absentMs(group) >= ABANDONED_MS;
+      return !group.isPaused && this.#absentMs(group) >= GROUP_ABANDONED_AFTER_MS;
     };
     if (isDoneElsewhere && behind.every(isAbandoned)) {
       for (const group of behind) this.#warn(tx, continuesWithout(run, group));
@@ -101,7 +101,7 @@ export class OverlapCheck {
 
   /** Returns the groups that have not finished the run, and the number of groups that have. */
   #progressOf(tx: Transaction, { topic, place }: Run): { behind: Group[]; finished: number } {
-    const states = new FiredStates(tx, this.#options.open);
+    const states = new FiredEventStateReader(tx, this.#options.open);
     const event = states.find(place);
     const behind: Group[] = [];
     let finished = 0;
@@ -142,7 +142,7 @@ export class OverlapCheck {
 const remedy = "Start a worker for the group, or delete the group if it is no longer used";
 
 function continuesWithout({ title }: Run, group: Group): Warning {
-  const why = `which has had no worker for ${ABANDONED_MS / 60_000} minutes or more`;
+  const why = `which has had no worker for ${GROUP_ABANDONED_AFTER_MS / 60_000} minutes or more`;
   const text = `${title} no longer waits for group ${group.name}, ${why}. ${remedy}`;
   return { about: group, kind: "continues", text };
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { scheduleKey } from "../topics/rows.ts";
-import { deletePastRuns, recordPastRuns, pastRuns } from "./past-runs.ts";
+import { deletePastRuns, recordPastRuns, readPastRuns } from "./past-runs.ts";
 import type { PastRunRecord } from "./past-runs.ts";
 
 const key = scheduleKey(1, "s");
@@ -13,7 +13,8 @@ async function open() {
   return {
     shard,
     note: (...notes: PastRunRecord[]) => shard.execute((tx) => recordPastRuns(tx, key, notes)),
-    times: (before = Infinity) => Array.from(pastRuns(shard.tip, schedule, before), ({ at }) => at),
+    times: (before = Infinity) =>
+      Array.from(readPastRuns(shard.tip, schedule, before), ({ at }) => at),
     rowCount: () => Array.from(shard.tip.range("", undefined)).length,
   };
 }

@@ -17,7 +17,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { pastRunsPrefix, prefixEnd } from "../topics/rows.ts";
-import { lastInstant } from "./cron.ts";
+import { lastCronInstant } from "./cron.ts";
 import type { CronRule } from "./cron.ts";
 
 const kinds = ["ran", "late", "missed", "skipped", "extra", "other rule", "refused"] as const;
@@ -31,11 +31,18 @@ export interface PastRunRecord {
   readonly value: number;
 }
 
-export const runOutcomes = ["ran", "late", "missed", "skipped", "refused", "planned"] as const;
+export const scheduleRunOutcomes = [
+  "ran",
+  "late",
+  "missed",
+  "skipped",
+  "refused",
+  "planned",
+] as const;
 
 export interface PastRun {
   readonly at: number;
-  readonly outcome: (typeof runOutcomes)[number];
+  readonly outcome: (typeof scheduleRunOutcomes)[number];
   /** The id of the run's event, if it was published. */
   readonly id?: string;
   readonly publishedAt?: number;
@@ -75,7 +82,7 @@ export interface KeyedCronRule extends CronRule {
 }
 
 /** Yields the runs before a time, newest first. Returns whether older runs have been discarded. */
-export function* pastRuns(
+export function* readPastRuns(
   view: ReadView,
   schedule: KeyedCronRule,
   before: number,
@@ -100,8 +107,8 @@ export function* pastRuns(
 }
 
 function* missedRuns(rule: CronRule, first: number, end: number): Generator<PastRun> {
-  let at = end > first ? lastInstant(rule, end - 1) : undefined;
-  for (; at !== undefined && at > first; at = lastInstant(rule, at - 1)) {
+  let at = end > first ? lastCronInstant(rule, end - 1) : undefined;
+  for (; at !== undefined && at > first; at = lastCronInstant(rule, at - 1)) {
     yield { at, outcome: "missed" };
   }
   yield { at: first, outcome: "missed" };

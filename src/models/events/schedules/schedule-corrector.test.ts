@@ -5,7 +5,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { wallTimeMs } from "../../../base/ids.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { ScheduleCorrector } from "./schedule-corrector.ts";
-import { jsonValue, scheduleKey } from "../topics/rows.ts";
+import { encodeJsonRowValue, scheduleKey } from "../topics/rows.ts";
 import { putSchedule, readSchedule, readNextScheduleRun } from "./schedules.ts";
 import type { NextScheduleRun } from "./schedules.ts";
 
@@ -91,7 +91,7 @@ test("ScheduleCorrector recomputes a schedule once after the time zone database 
   fixture.put("a");
   const key = scheduleKey(1, "a");
   const progress = { nextAt: start + hour / 2, runs: 7, zones: "1999a" };
-  await fixture.execute((tx) => tx.put(`${key}\x00`, jsonValue(progress)));
+  await fixture.execute((tx) => tx.put(`${key}\x00`, encodeJsonRowValue(progress)));
   for (const computed of [1, 1]) {
     fixture.follower.queueCheck(fixture.places());
     await fixture.settle();
@@ -108,7 +108,7 @@ test("ScheduleCorrector retries later, and skips schedules that cannot be comput
   fixture.now -= 8 * hour;
   const key = scheduleKey(1, "a");
   const row = { topic: "t", name: "a", cron: "0 * * * *", timeZone: "Mars/Phobos", payload: "" };
-  await fixture.execute((tx) => tx.put(key, jsonValue(row)));
+  await fixture.execute((tx) => tx.put(key, encodeJsonRowValue(row)));
   fixture.follower.queueCheck(fixture.places());
   fixture.failure = new CronosError("DISK_FULL", "Disk is full");
   await fixture.settle();

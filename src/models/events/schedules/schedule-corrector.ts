@@ -9,7 +9,7 @@ import { isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { Sleeper } from "../timing/alarm.ts";
+import type { AlarmTarget } from "../timing/alarm.ts";
 import { correctStoredSchedule } from "./schedules.ts";
 import type { NextScheduleRun } from "./schedules.ts";
 
@@ -18,8 +18,8 @@ const COMPUTED_MAX = 50;
 
 export interface ScheduleCorrectorOptions {
   readonly alarm: {
-    set(sleeper: Sleeper, at: number): void;
-    cancel(sleeper: Sleeper): void;
+    set(sleeper: AlarmTarget, at: number): void;
+    cancel(sleeper: AlarmTarget): void;
   };
   readonly clock: Pick<Clock, "now">;
   /** Runs an operation; resolves when it is durable. */
@@ -30,7 +30,7 @@ export interface ScheduleCorrectorOptions {
   readonly onError: (error: unknown) => number;
 }
 
-export class ScheduleCorrector implements Sleeper {
+export class ScheduleCorrector implements AlarmTarget {
   readonly #options: ScheduleCorrectorOptions;
   /**
    * The schedules to check, each with whether it was computed with the current time zone database.

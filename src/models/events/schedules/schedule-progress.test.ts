@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { correctScheduleProgress, advanceSchedule } from "./schedule-progress.ts";
-import { scheduleDefinition } from "./schedule.ts";
+import { toScheduleDefinition } from "./schedule.ts";
 import type { ScheduleInput, ScheduleProgress, StoredSchedule } from "./schedule.ts";
 
 const hour = 3_600_000;
@@ -17,7 +17,7 @@ function hourly(
   fields: Partial<ScheduleInput> = {},
 ): StoredSchedule {
   const input = { topic: "t", name: "n", cron: "0 * * * *", payload: "x", ...fields };
-  return { ...scheduleDefinition(input), progress: { runs: 3, ...progress } };
+  return { ...toScheduleDefinition(input), progress: { runs: 3, ...progress } };
 }
 
 /** Returns the progress without its undefined fields. */

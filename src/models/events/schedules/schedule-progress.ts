@@ -14,7 +14,7 @@
  * the occurrences in between count as done, not as missed.
  */
 import { keyU48Max } from "../../../base/key.ts";
-import { nextInstant } from "./cron.ts";
+import { nextCronInstant } from "./cron.ts";
 import { MISSED_AFTER_MS, dueOccurrences } from "./due-occurrences.ts";
 import type { ScheduleProgress, StoredSchedule } from "./schedule.ts";
 
@@ -35,7 +35,7 @@ export function correctScheduleProgress(
   const { progress } = schedule;
   const { nextAt, ranFrom, ahead } = progress;
   if (schedule.paused || (nextAt !== undefined && nextAt <= now)) return progress;
-  const first = nextInstant(schedule, now);
+  const first = nextCronInstant(schedule, now);
   if (first === nextAt) return progress;
   // Only a change of the time zone database can make the next instant later.
   const isLater = nextAt !== undefined && nextAt < (first ?? Infinity);

@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedSchedules } from "../../../../test/support/simulated-schedules.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { nextInstant, previewInstants } from "./cron.ts";
+import { nextCronInstant, previewCronInstants } from "./cron.ts";
 import type { MissedPolicy, ScheduleInput } from "./schedule.ts";
 
 type Step =
@@ -61,7 +61,7 @@ function property(missed: MissedPolicy) {
       latest = Math.max(latest, simulated.now);
       assert.ok((instantsOf(simulated).at(-1) ?? 0) <= latest);
       if (each.kind !== "advance") continue;
-      const first = nextInstant({ cron, timeZone: "UTC" }, simulated.now) ?? 0;
+      const first = nextCronInstant({ cron, timeZone: "UTC" }, simulated.now) ?? 0;
       assert.ok((simulated.read("n")?.nextAt ?? Infinity) <= first);
     }
     simulated.now = latest;
@@ -74,7 +74,7 @@ function property(missed: MissedPolicy) {
     // While the clock was set back, there were runs from before the schedule was created.
     const found = instantsOf(simulated).filter((instant) => instant > simulated.start);
     const rule = { cron, timeZone: "UTC" };
-    const all = previewInstants(rule, { count: 1000, from: simulated.start });
+    const all = previewCronInstants(rule, { count: 1000, from: simulated.start });
     const passed = all.filter((instant) => instant <= simulated.now);
     assert.ok(passed.length < all.length);
     if (missed === "fire-all") assert.deepEqual(found, passed);

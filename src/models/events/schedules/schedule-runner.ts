@@ -19,7 +19,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Sleeper } from "../timing/alarm.ts";
+import type { AlarmTarget } from "../timing/alarm.ts";
 import { ScheduleCorrector } from "./schedule-corrector.ts";
 import { prefixEnd, scheduleKey, scheduleKeyTopic, schedulesPrefix } from "../topics/rows.ts";
 import type { OccurrenceEvent, OccurrencesOutcome, Schedule, ScheduleInput } from "./schedule.ts";
@@ -31,7 +31,12 @@ import {
   setSchedulePaused,
   publishDueOccurrences,
 } from "./schedules.ts";
-import type { ExtraOccurrence, RefusedRuns, ScheduleName, NextScheduleRun } from "./schedules.ts";
+import type {
+  ExtraOccurrence,
+  ScheduleQuotaRefusal,
+  ScheduleRef,
+  NextScheduleRun,
+} from "./schedules.ts";
 
 /** The maximum number of schedules on a shard. */
 export const SCHEDULES_MAX = 100_000;
@@ -49,8 +54,8 @@ export interface ScheduleRunnerOptions {
    * old time.
    */
   readonly alarm: {
-    set(sleeper: Sleeper, at: number): void;
-    cancel(sleeper: Sleeper): void;
+    set(sleeper: AlarmTarget, at: number): void;
+    cancel(sleeper: AlarmTarget): void;
   };
   readonly clock: Pick<Clock, "now" | "onSetBack">;
   /** Runs an operation; resolves when it is durable. */
@@ -71,7 +76,7 @@ export interface ScheduleRunnerOptions {
    * Called when `publish` has thrown LIMIT_EXCEEDED. The schedule continues with its next
    * occurrence.
    */
-  readonly onRefused?: (topicId: number, refusal: RefusedRuns) => void;
+  readonly onRefused?: (topicId: number, refusal: ScheduleQuotaRefusal) => void;
   /**
    * Called when a schedule's operation fails and will be retried. Temporary write errors are
    * reported elsewhere instead.
@@ -80,7 +85,7 @@ export interface ScheduleRunnerOptions {
 }
 
 /** The in-memory state of one schedule. */
-class Entry implements Sleeper {
+class Entry implements AlarmTarget {
   readonly key: Key;
   nextAt: number | undefined;
   /** Whether the schedule is waiting or running, in which case its alarm must not be set. */
@@ -176,7 +181,7 @@ export class ScheduleRunner {
   }
 
   /** Pauses or resumes a schedule. Throws NOT_FOUND if it does not exist. */
-  setPaused(tx: Transaction, name: ScheduleName, paused: boolean): Schedule {
+  setPaused(tx: Transaction, name: ScheduleRef, paused: boolean): Schedule {
     const schedule = setSchedulePaused(tx, name, { paused, now: this.#options.clock.now() });
     const key = scheduleKey(name.topicId, name.name);
     tx.onApplied(() => this.#setNextRun({ key, nextAt: schedule.nextAt }));
@@ -187,7 +192,7 @@ export class ScheduleRunner {
    * Publishes an extra event now, even if the schedule is paused. Throws NOT_FOUND if it is
    * unknown.
    */
-  runNow(tx: Transaction, name: ScheduleName): ExtraOccurrence {
+  runNow(tx: Transaction, name: ScheduleRef): ExtraOccurrence {
     const { clock, onPublished: onRuns, publish } = this.#options;
     const run = publishExtraOccurrence(tx, name, {
       now: clock.now(),
@@ -198,7 +203,7 @@ export class ScheduleRunner {
   }
 
   /** Removes a schedule; returns whether there was one. */
-  delete(tx: Transaction, name: ScheduleName): boolean {
+  delete(tx: Transaction, name: ScheduleRef): boolean {
     const isDeleted = deleteSchedule(tx, name);
     if (isDeleted) tx.onApplied(() => this.#forget(scheduleKey(name.topicId, name.name)));
     return isDeleted;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../../base/errors.ts";
-import { extraOccurrenceEvent, occurrenceEvent, scheduleDefinition } from "./schedule.ts";
+import { extraOccurrenceEvent, occurrenceEvent, toScheduleDefinition } from "./schedule.ts";
 import type { ScheduleInput } from "./schedule.ts";
 
 const input: ScheduleInput = { topic: "t", name: "n", cron: "* * * * *", payload: "hello" };
@@ -14,8 +14,8 @@ function asInput(fields: Fields): ScheduleInput {
   return given as ScheduleInput;
 }
 
-test("scheduleDefinition() fills in the defaults", () => {
-  assert.deepEqual(scheduleDefinition(input), {
+test("toScheduleDefinition() fills in the defaults", () => {
+  assert.deepEqual(toScheduleDefinition(input), {
     topic: "t",
     name: "n",
     cron: "* * * * *",
@@ -28,11 +28,11 @@ test("scheduleDefinition() fills in the defaults", () => {
   });
 });
 
-test("scheduleDefinition() copies the given values", () => {
+test("toScheduleDefinition() copies the given values", () => {
   const payload = Uint8Array.of(1, 2, 3);
   const meta = { tag: "a" };
   const times = { startAt: 5, endAt: 6, jitterMs: 7 };
-  const definition = scheduleDefinition({ ...input, ...times, payload, meta, missed: "skip" });
+  const definition = toScheduleDefinition({ ...input, ...times, payload, meta, missed: "skip" });
   payload[0] = 9;
   meta.tag = "b";
   assert.deepEqual([...definition.payload], [1, 2, 3]);
@@ -41,7 +41,7 @@ test("scheduleDefinition() copies the given values", () => {
   assert.deepEqual({ startAt, endAt, jitterMs, missed }, { ...times, missed: "skip" });
 });
 
-test("scheduleDefinition() names the field that is wrong", () => {
+test("toScheduleDefinition() names the field that is wrong", () => {
   const cases: readonly (readonly [fields: Fields, message: RegExp])[] = [
     [{ topic: "" }, /^Schedule topic must be a string of 1 to 255 characters: got ""$/],
     [{ topic: "x".repeat(256) }, /^Schedule topic must be/],
@@ -63,21 +63,21 @@ test("scheduleDefinition() names the field that is wrong", () => {
   ];
   for (const [fields, message] of cases) {
     assert.throws(
-      () => scheduleDefinition(asInput(fields)),
+      () => toScheduleDefinition(asInput(fields)),
       (error) => isCronosError(error, "INVALID_ARGUMENT") && message.test(error.message),
       String(message),
     );
   }
 });
 
-test("scheduleDefinition() reports that a payload is too large", () => {
+test("toScheduleDefinition() reports that a payload is too large", () => {
   const large = { ...input, payload: new Uint8Array(4 * 1024 * 1024 + 1) };
   const message = "Schedule payload must have at most 4194304 bytes: got 4194305";
-  assert.throws(() => scheduleDefinition(large), { code: "TOO_LARGE", message });
+  assert.throws(() => toScheduleDefinition(large), { code: "TOO_LARGE", message });
 });
 
 test("occurrenceEvent() is the same for the same instant, and due then without jitter", () => {
-  const schedule = scheduleDefinition({ ...input, meta: { tag: "a" } });
+  const schedule = toScheduleDefinition({ ...input, meta: { tag: "a" } });
   assert.deepEqual(occurrenceEvent(schedule, 1_750_000_000_000), {
     topic: "t",
     id: "n@1750000000000",
@@ -89,7 +89,7 @@ test("occurrenceEvent() is the same for the same instant, and due then without j
 });
 
 test("extraOccurrenceEvent() has a distinct id, which fits the length limit", () => {
-  const schedule = scheduleDefinition({ ...input, name: "x".repeat(100), jitterMs: 9 });
+  const schedule = toScheduleDefinition({ ...input, name: "x".repeat(100), jitterMs: 9 });
   const now = 1_750_000_000_000;
   const { id, at } = extraOccurrenceEvent(schedule, { now, number: 1e13 - 1 });
   assert.equal(id, `${schedule.name}@${now}-9999999999999`);
@@ -99,7 +99,7 @@ test("extraOccurrenceEvent() has a distinct id, which fits the length limit", ()
 
 test("occurrenceEvent() spreads runs over the jitter, evenly and always the same way", () => {
   const jitterMs = 9999;
-  const schedule = scheduleDefinition({ ...input, jitterMs });
+  const schedule = toScheduleDefinition({ ...input, jitterMs });
   const delays = Array.from({ length: 5000 }, (_, run) => {
     const instant = 1_750_000_000_000 + run * 60_000;
     assert.deepEqual(occurrenceEvent(schedule, instant), occurrenceEvent(schedule, instant));

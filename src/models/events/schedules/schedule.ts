@@ -113,7 +113,7 @@ export interface OccurrencesOutcome {
 }
 
 /** The maximum length of a schedule name. It leaves space for the instant in the event id. */
-export const NAME_CHARACTERS_MAX = 100;
+export const SCHEDULE_NAME_CHARACTERS_MAX = 100;
 /** The maximum jitter: one day. */
 export const JITTER_MS_MAX = 86_400_000;
 /** An upper bound of the bytes that an event's id and protobuf framing take. */
@@ -127,9 +127,9 @@ const overlapPolicies: readonly OverlapPolicy[] = ["allow", "skip"];
 /**
  * Validates the input and applies defaults. Throws INVALID_ARGUMENT for the first invalid field.
  */
-export function scheduleDefinition(input: ScheduleInput): ScheduleDefinition {
+export function toScheduleDefinition(input: ScheduleInput): ScheduleDefinition {
   checkText("topic", input.topic, TOPIC_CHARACTERS_MAX);
-  checkText("name", input.name, NAME_CHARACTERS_MAX);
+  checkText("name", input.name, SCHEDULE_NAME_CHARACTERS_MAX);
   const { topic, name, cron, timeZone = "UTC", meta = {}, missed = "fire-once" } = input;
   const { startAt, endAt, jitterMs = 0, overlap = "allow", priority = 0 } = input;
   checkCronRule({ cron, timeZone, startAt, endAt });

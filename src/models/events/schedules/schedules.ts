@@ -16,13 +16,19 @@ import { keyU8 } from "../../../base/key.ts";
 import { timeZoneDataVersion } from "../../../ports/zone-rules.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { isSameRule, nextInstant } from "./cron.ts";
-import { jsonValue, prefixEnd, readJson, scheduleKey, schedulesPrefix } from "../topics/rows.ts";
+import { isSameRule, nextCronInstant } from "./cron.ts";
+import {
+  encodeJsonRowValue,
+  prefixEnd,
+  decodeJsonRowValue,
+  scheduleKey,
+  schedulesPrefix,
+} from "../topics/rows.ts";
 import { MISSED_AFTER_MS, DOWNTIME_MS_MAX } from "./due-occurrences.ts";
 import { deletePastRuns, recordPastRuns } from "./past-runs.ts";
 import type { PastRunRecord } from "./past-runs.ts";
 import { correctScheduleProgress, advanceSchedule } from "./schedule-progress.ts";
-import { extraOccurrenceEvent, occurrenceEvent, scheduleDefinition } from "./schedule.ts";
+import { extraOccurrenceEvent, occurrenceEvent, toScheduleDefinition } from "./schedule.ts";
 import type {
   OccurrenceEvent,
   OccurrencesOutcome,
@@ -34,7 +40,7 @@ import type {
 } from "./schedule.ts";
 
 /** Identifies a schedule by its topic and name. */
-export interface ScheduleName {
+export interface ScheduleRef {
   readonly topicId: number;
   readonly name: string;
 }
@@ -57,7 +63,7 @@ export function putSchedule(
   topicId: number,
   { input, now }: { readonly input: ScheduleInput; readonly now: number },
 ): Schedule {
-  const definition = scheduleDefinition(input);
+  const definition = toScheduleDefinition(input);
   const key = scheduleKey(topicId, input.name);
   const before = readStored(tx, key);
   if (before !== undefined && !before.paused && isSameRule(before, definition)) {
@@ -68,7 +74,7 @@ export function putSchedule(
     recordPastRuns(tx, key, [{ kind: "other rule", at: now, value: 0 }]);
   }
   const paused = before?.paused ?? false;
-  const nextAt = paused ? undefined : nextInstant(definition, now);
+  const nextAt = paused ? undefined : nextCronInstant(definition, now);
   const progress = { runs: before?.progress.runs ?? 0, nextAt, ranFrom: nextAt };
   return writeSchedule(tx, key, { ...definition, paused, progress });
 }
@@ -78,19 +84,19 @@ export function putSchedule(
  */
 export function setSchedulePaused(
   tx: Transaction,
-  { topicId, name }: ScheduleName,
+  { topicId, name }: ScheduleRef,
   { paused, now }: { readonly paused: boolean; readonly now: number },
 ): Schedule {
   const key = scheduleKey(topicId, name);
   const before = getStored(tx, key, name);
   if (before.paused === paused) return toSchedule(before);
-  const nextAt = paused ? undefined : nextInstant(before, now);
+  const nextAt = paused ? undefined : nextCronInstant(before, now);
   const progress = { runs: before.progress.runs, nextAt, ranFrom: nextAt };
   return writeSchedule(tx, key, { ...before, paused, progress });
 }
 
 /** Removes the schedule, and returns whether it existed. Its published events are kept. */
-export function deleteSchedule(tx: Transaction, { topicId, name }: ScheduleName): boolean {
+export function deleteSchedule(tx: Transaction, { topicId, name }: ScheduleRef): boolean {
   const key = scheduleKey(topicId, name);
   if (tx.get(key) === undefined) return false;
   tx.delete(key);
@@ -128,7 +134,7 @@ export interface NextScheduleRun {
 /** Reads a schedule's next occurrence from its progress row. Returns undefined for other rows. */
 export function readNextScheduleRun([key, value]: Row): NextScheduleRun | undefined {
   if (!key.endsWith(progressEnding)) return undefined;
-  const { nextAt, zones } = readJson<ScheduleProgress>(value);
+  const { nextAt, zones } = decodeJsonRowValue<ScheduleProgress>(value);
   return {
     key: key.slice(0, -progressSuffix.length),
     nextAt,
@@ -154,11 +160,11 @@ interface TakeOptions {
 export interface PublishedOccurrences {
   readonly published: number;
   readonly nextAt: number | undefined;
-  readonly refusal?: RefusedRuns;
+  readonly refusal?: ScheduleQuotaRefusal;
 }
 
 /** The schedule's name and the error, when a quota has rejected its occurrences. */
-export interface RefusedRuns {
+export interface ScheduleQuotaRefusal {
   readonly name: string;
   readonly error: CronosError;
 }
@@ -230,7 +236,7 @@ export interface ExtraOccurrence {
  */
 export function publishExtraOccurrence(
   tx: Transaction,
-  { topicId, name }: ScheduleName,
+  { topicId, name }: ScheduleRef,
   { now, publish }: { readonly now: number; readonly publish: PublishOccurrences },
 ): ExtraOccurrence {
   const key = scheduleKey(topicId, name);
@@ -281,23 +287,23 @@ function getStored(view: ReadView, key: Key, name: string): StoredSchedule {
 }
 
 function storedOf(definition: Uint8Array, progress: Uint8Array): StoredSchedule {
-  const row = readJson<DefinitionRow>(definition);
+  const row = decodeJsonRowValue<DefinitionRow>(definition);
   const payload = Buffer.from(row.payload, "base64");
-  return { ...row, payload, progress: readJson<ScheduleProgress>(progress) };
+  return { ...row, payload, progress: decodeJsonRowValue<ScheduleProgress>(progress) };
 }
 
 function writeSchedule(tx: Transaction, key: Key, schedule: StoredSchedule): Schedule {
   const { progress, ...definition } = schedule;
   const payload = Buffer.from(definition.payload).toString("base64");
   const row: DefinitionRow = { ...definition, payload };
-  tx.put(key, jsonValue(row));
+  tx.put(key, encodeJsonRowValue(row));
   writeProgress(tx, key, progress);
   return toSchedule(schedule);
 }
 
 /** Stores the progress with the time zone database's version. Undefined fields are omitted. */
 function writeProgress(tx: Transaction, key: Key, progress: ScheduleProgress): void {
-  tx.put(key + progressSuffix, jsonValue({ ...progress, zones: timeZoneDataVersion }));
+  tx.put(key + progressSuffix, encodeJsonRowValue({ ...progress, zones: timeZoneDataVersion }));
 }
 
 /** Converts a stored schedule to the form that is returned to callers. */

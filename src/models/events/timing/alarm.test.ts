@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { Alarm, monotonicAlarmTime } from "./alarm.ts";
-import type { AlarmTime, Sleeper } from "./alarm.ts";
+import { Alarm, monotonicAlarmTimeSource } from "./alarm.ts";
+import type { AlarmTimeSource, AlarmTarget } from "./alarm.ts";
 
 const wheel = { tickMs: 1, slots: 8 };
 
-function setUp(timeOf: (clock: SimulatedClock) => AlarmTime = (clock) => clock) {
+function setUp(timeOf: (clock: SimulatedClock) => AlarmTimeSource = (clock) => clock) {
   const clock = new SimulatedClock(1_000_000);
   const alarm = new Alarm(timeOf(clock), wheel);
   const woken: (readonly [string, number])[] = [];
-  const sleeper = (name: string, then?: () => void): Sleeper => ({
+  const sleeper = (name: string, then?: () => void): AlarmTarget => ({
     wake: (now) => {
       woken.push([name, now]);
       then?.();
@@ -48,7 +48,7 @@ test("Alarm.set() replaces a sleeper's alarm, and cancel() removes it", async ()
 test("Alarm lets a woken sleeper set alarms, even alarms that are already due", async () => {
   const { clock, alarm, woken, sleeper } = setUp();
   let left = 3;
-  const again: Sleeper = sleeper("again", () => {
+  const again: AlarmTarget = sleeper("again", () => {
     if (--left > 0) alarm.set(again, clock.now() - 5);
   });
   alarm.set(again, 1_000_010);
@@ -71,7 +71,7 @@ test("Alarm on the wall clock follows its steps", async () => {
 });
 
 test("Alarm on elapsed time ignores steps of the wall clock", async () => {
-  const { clock, alarm, woken, sleeper } = setUp(monotonicAlarmTime);
+  const { clock, alarm, woken, sleeper } = setUp(monotonicAlarmTimeSource);
   alarm.setAfter(sleeper("a"), 1000);
   clock.step(3_600_000);
   await clock.advance(999);

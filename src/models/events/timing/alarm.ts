@@ -6,49 +6,49 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import { TimingWheel } from "./timing-wheel.ts";
 
 /** The time source of an alarm. */
-export interface AlarmTime {
+export interface AlarmTimeSource {
   /** Returns the current time in whole milliseconds. */
   now(): number;
   at(at: number, fire: () => void): Timer;
 }
 
 /** Returns a monotonic time source for timeouts, which changes of the wall clock do not affect. */
-export function monotonicAlarmTime(clock: Clock): AlarmTime {
+export function monotonicAlarmTimeSource(clock: Clock): AlarmTimeSource {
   const now = (): number => Math.floor(clock.monotonic());
   return { now, at: (at, fire) => clock.after(at - clock.monotonic(), fire) };
 }
 
 /** An object that an `Alarm` can wake. It has at most one wake-up time per alarm. */
-export interface Sleeper {
+export interface AlarmTarget {
   wake(now: number): void;
 }
 
 export class Alarm {
-  readonly #clock: AlarmTime;
-  readonly #wheel: TimingWheel<Sleeper>;
+  readonly #clock: AlarmTimeSource;
+  readonly #wheel: TimingWheel<AlarmTarget>;
   #timer: Timer | undefined;
   #timerAt = Number.POSITIVE_INFINITY;
   #ringing = false;
   #closed = false;
 
-  constructor(clock: AlarmTime, wheel: { readonly tickMs: number; readonly slots: number }) {
+  constructor(clock: AlarmTimeSource, wheel: { readonly tickMs: number; readonly slots: number }) {
     this.#clock = clock;
-    this.#wheel = new TimingWheel<Sleeper>({ ...wheel, now: clock.now() });
+    this.#wheel = new TimingWheel<AlarmTarget>({ ...wheel, now: clock.now() });
   }
 
   /** Wakes `sleeper` once, at or soon after `at`. This replaces its previous wake-up time. */
-  set(sleeper: Sleeper, at: number): void {
+  set(sleeper: AlarmTarget, at: number): void {
     if (this.#closed) return;
     this.#wheel.schedule(sleeper, at);
     if (at < this.#timerAt && !this.#ringing) this.#arm(at);
   }
 
   /** Wakes `sleeper` after `ms` milliseconds. This replaces its previous wake-up time. */
-  setAfter(sleeper: Sleeper, ms: number): void {
+  setAfter(sleeper: AlarmTarget, ms: number): void {
     this.set(sleeper, this.#clock.now() + ms);
   }
 
-  cancel(sleeper: Sleeper): void {
+  cancel(sleeper: AlarmTarget): void {
     this.#wheel.cancel(sleeper);
   }
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SlotBits } from "./slot-bits.ts";
+import { WheelSlotBitmap } from "./slot-bits.ts";
 
-test("SlotBits.first() finds the first set slot of the range", () => {
-  const bits = new SlotBits(100);
+test("WheelSlotBitmap.first() finds the first set slot of the range", () => {
+  const bits = new WheelSlotBitmap(100);
   for (const slot of [0, 31, 32, 63, 99]) bits.set(slot);
   const cases: readonly (readonly [from: number, to: number, first: number])[] = [
     [0, 100, 0],
@@ -20,8 +20,8 @@ test("SlotBits.first() finds the first set slot of the range", () => {
   for (const [from, to, first] of cases) assert.equal(bits.first(from, to), first, `${from}-${to}`);
 });
 
-test("SlotBits.clear() clears that slot only", () => {
-  const bits = new SlotBits(64);
+test("WheelSlotBitmap.clear() clears that slot only", () => {
+  const bits = new WheelSlotBitmap(64);
   for (let slot = 0; slot < 64; slot++) bits.set(slot);
   for (let slot = 0; slot < 63; slot++) bits.clear(slot);
   assert.equal(bits.first(0, 64), 63);

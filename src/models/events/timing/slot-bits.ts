@@ -1,7 +1,7 @@
 /**
  * A bitmap of the occupied slots of the timing wheel, with which it skips 32 empty slots per step.
  */
-export class SlotBits {
+export class WheelSlotBitmap {
   readonly #words: Uint32Array;
 
   constructor(slots: number) {

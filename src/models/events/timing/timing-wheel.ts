@@ -23,7 +23,7 @@
 import { assert } from "../../../base/assert.ts";
 import { DueHeap } from "./due-heap.ts";
 import type { HeapEntry } from "./due-heap.ts";
-import { SlotBits } from "./slot-bits.ts";
+import { WheelSlotBitmap } from "./slot-bits.ts";
 
 export interface TimingWheelOptions {
   /** The width of a slot in milliseconds. */
@@ -54,7 +54,7 @@ export class TimingWheel<T> {
    * The smallest `at` of each slot: Infinity if the slot is empty, NaN if it must be recomputed.
    */
   readonly #earliest: Float64Array;
-  readonly #occupied: SlotBits;
+  readonly #occupied: WheelSlotBitmap;
   readonly #overflow = new DueHeap<Entry<T>>();
   readonly #entries = new Map<T, Entry<T>>();
   #baseTick: number;
@@ -68,7 +68,7 @@ export class TimingWheel<T> {
     this.#tickMs = tickMs;
     this.#ring = Array.from({ length: slots }, () => []);
     this.#earliest = new Float64Array(slots).fill(Infinity);
-    this.#occupied = new SlotBits(slots);
+    this.#occupied = new WheelSlotBitmap(slots);
     this.#baseTick = this.#tickOf(options.now);
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { Block, blockSize, dueSpansOf, writeBlock } from "./block.ts";
+import { Block, blockSize, groupByDueTime, writeBlock } from "./block.ts";
 
 const u48 = fc.nat({ max: 2 ** 48 - 1 });
 const event = fc.record({
@@ -63,12 +63,15 @@ test("Block reads what writeBlock() wrote, in any order", () => {
   );
 });
 
-test("dueSpansOf() covers every pending event once, with spans of maximal length", () => {
+test("groupByDueTime() covers every pending event once, with spans of maximal length", () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: -1, max: 2 }), { maxLength: 30 }), (dues) => {
       const covered = dues.map(() => -1);
       let before: { end: number; due: number } | undefined;
-      for (const { position, count, due } of dueSpansOf(dues.length, (k) => dues[k] as number)) {
+      for (const { position, count, due } of groupByDueTime(
+        dues.length,
+        (k) => dues[k] as number,
+      )) {
         assert.ok(before === undefined || position > before.end || due !== before.due);
         for (let k = position; k < position + count; k++) covered[k] = due;
         before = { end: position + count, due };

@@ -12,7 +12,7 @@
  *   …          the events, concatenated: Event messages as they were published
  *
  * All numbers are little-endian. The due index lists a block's pending events as the spans that
- * dueSpansOf() returns. Blocks need no checksum, because the store and the log have their own.
+ * groupByDueTime() returns. Blocks need no checksum, because the store and the log have their own.
  */
 import { assert } from "../../../base/assert.ts";
 
@@ -37,7 +37,7 @@ export interface BlockSource {
 }
 
 /** A set of live events with consecutive positions and the same due time. */
-export interface BlockSpan {
+export interface BlockEventRange {
   /** The position of the span's first event in the block. */
   readonly position: number;
   readonly count: number;
@@ -139,8 +139,11 @@ export class Block {
  * Groups `count` events into ranges of consecutive events with the same due time. Events for which
  * `dueOf` returns -1 are skipped.
  */
-export function dueSpansOf(count: number, dueOf: (position: number) => number): BlockSpan[] {
-  const spans: BlockSpan[] = [];
+export function groupByDueTime(
+  count: number,
+  dueOf: (position: number) => number,
+): BlockEventRange[] {
+  const spans: BlockEventRange[] = [];
   for (let k = 0; k < count;) {
     const due = dueOf(k);
     const position = k++;

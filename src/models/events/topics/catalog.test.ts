@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import { keyU48 } from "../../../base/key.ts";
-import { Catalog, checkTopicName } from "./catalog.ts";
-import { blocksPrefix, groupKey, scheduleKey } from "./rows.ts";
+import { TopicCatalog, checkTopicName } from "./catalog.ts";
+import { partitionBlocksPrefix, groupKey, scheduleKey } from "./rows.ts";
 import type { TopicSettings } from "./topic.ts";
 
 const defaults: TopicSettings = {
@@ -19,7 +19,7 @@ const defaults: TopicSettings = {
 
 function newCatalog(store = new RowStore()) {
   const told: string[] = [];
-  const catalog = new Catalog(defaults, {
+  const catalog = new TopicCatalog(defaults, {
     onCreated: ({ name }) => told.push(`created ${name}`),
     onRemoved: ({ name }) => told.push(`removed ${name}`),
     onPartitions: () => {},
@@ -77,7 +77,7 @@ test("remove() deletes every row of the topic and no row of other topics", () =>
   const { store, catalog, told } = newCatalog();
   const [a, b] = store.run((tx) => [catalog.ensure(tx, "a"), catalog.ensure(tx, "b")]);
   const keysOf = (id: number) => [
-    blocksPrefix(id, 1) + keyU48(7),
+    partitionBlocksPrefix(id, 1) + keyU48(7),
     groupKey(id, "g"),
     scheduleKey(id, "s"),
   ];

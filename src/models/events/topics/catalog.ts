@@ -9,11 +9,11 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { TOPIC_CHARACTERS_MAX } from "../messages/event-error.ts";
 import {
-  countersKey,
-  jsonValue,
+  catalogCountersKey,
+  encodeJsonRowValue,
   perTopicPrefixes,
   prefixEnd,
-  readJson,
+  decodeJsonRowValue,
   readTopicKey,
   scopedTopicPrefix,
   topicKey,
@@ -23,14 +23,20 @@ import { GLOBAL_TOPIC_NAMESPACE_ID, topicRefName } from "../messages/topic-ref.t
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Partition } from "./partition.ts";
 import type { ProvisionalTopicState, TopicJobSettings, TopicRow, TopicSettings } from "./topic.ts";
-import { checkTopicSettings, topicMovedError, settingsOf, Topic, TOPICS_MAX } from "./topic.ts";
+import {
+  checkTopicSettings,
+  topicMovedError,
+  topicSettingsOfRow,
+  Topic,
+  TOPICS_MAX,
+} from "./topic.ts";
 
 interface Counters {
   nextTopicId: number;
   nextGroupId: number;
 }
 
-export interface CatalogHooks {
+export interface TopicCatalogHooks {
   onCreated(topic: Topic): void;
   onRemoved(topic: Topic): void;
   /** Called in the operation that deletes the topic, before its rows are deleted. */
@@ -39,7 +45,7 @@ export interface CatalogHooks {
   onPartitions(tx: Transaction, topic: Topic, partitions: readonly Partition[]): void;
 }
 
-export class Catalog {
+export class TopicCatalog {
   /** The settings of newly created topics. A change does not affect existing topics. */
   defaults: TopicSettings;
   /**
@@ -58,10 +64,10 @@ export class Catalog {
   readonly #namespaces = new Map<number, number>();
   readonly #onCreated: (topic: Topic) => void;
   readonly #onRemoved: (topic: Topic) => void;
-  readonly #onRemoving: CatalogHooks["onRemoving"];
-  readonly #onPartitions: CatalogHooks["onPartitions"];
+  readonly #onRemoving: TopicCatalogHooks["onRemoving"];
+  readonly #onPartitions: TopicCatalogHooks["onPartitions"];
 
-  constructor(defaults: TopicSettings, hooks: CatalogHooks) {
+  constructor(defaults: TopicSettings, hooks: TopicCatalogHooks) {
     checkTopicSettings(defaults);
     this.defaults = defaults;
     this.#onCreated = hooks.onCreated;
@@ -266,7 +272,7 @@ export class Catalog {
   nextGroupId(tx: Transaction): number {
     const counters = readCounters(tx);
     const id = Math.max(counters.nextGroupId, this.firstGroupId ?? 0);
-    tx.put(countersKey, jsonValue({ ...counters, nextGroupId: id + 1 }));
+    tx.put(catalogCountersKey, encodeJsonRowValue({ ...counters, nextGroupId: id + 1 }));
     return id;
   }
 
@@ -274,7 +280,7 @@ export class Catalog {
   skipGroupIds(tx: Transaction, nextGroupId: number): void {
     const counters = readCounters(tx);
     if (counters.nextGroupId >= nextGroupId) return;
-    tx.put(countersKey, jsonValue({ ...counters, nextGroupId }));
+    tx.put(catalogCountersKey, encodeJsonRowValue({ ...counters, nextGroupId }));
   }
 
   /** Reloads all topics from their rows. A topic that still exists here keeps its object. */
@@ -286,11 +292,11 @@ export class Catalog {
     this.#byId.clear();
     for (const prefix of [topicPrefix, scopedTopicPrefix]) {
       for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
-        const row = readJson<TopicRow>(value);
+        const row = decodeJsonRowValue<TopicRow>(value);
         const same = known.get(row.id);
         const before = same !== undefined && isInPlace(same, row) ? same : undefined;
         if (before !== undefined) {
-          before.settings = settingsOf(row);
+          before.settings = topicSettingsOfRow(row);
           before.isPaused = row.paused ?? false;
           before.awaited = row.awaited;
           before.homes = row.homes;
@@ -343,7 +349,10 @@ export class Catalog {
       throw new CronosError("TOO_LARGE", `Database must have at most ${TOPICS_MAX} topics`);
     }
     const counters = readCounters(tx);
-    tx.put(countersKey, jsonValue({ ...counters, nextTopicId: counters.nextTopicId + 1 }));
+    tx.put(
+      catalogCountersKey,
+      encodeJsonRowValue({ ...counters, nextTopicId: counters.nextTopicId + 1 }),
+    );
     const topic = new Topic(ref, { ...settings, id: counters.nextTopicId, createdAt: tx.now });
     topic.awaited = awaited;
     topic.isKeyless = settings.partitions > 1;
@@ -355,7 +364,7 @@ export class Catalog {
   }
 
   #put(tx: Transaction, topic: Topic): void {
-    tx.put(topicKey(topic.ref), jsonValue(topic.row));
+    tx.put(topicKey(topic.ref), encodeJsonRowValue(topic.row));
   }
 }
 
@@ -383,6 +392,8 @@ export function checkTopicName(name: string): void {
 }
 
 function readCounters(view: ReadView): Counters {
-  const value = view.get(countersKey);
-  return value === undefined ? { nextTopicId: 1, nextGroupId: 1 } : readJson<Counters>(value);
+  const value = view.get(catalogCountersKey);
+  return value === undefined
+    ? { nextTopicId: 1, nextGroupId: 1 }
+    : decodeJsonRowValue<Counters>(value);
 }

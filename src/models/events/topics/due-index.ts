@@ -36,7 +36,7 @@ export function deleteDueSpan(tx: Transaction, partition: Partition, span: DueSp
  * Deletes the given spans, which must be the first in the index. The deleted range begins at the
  * start of the index, so that the memtable can merge successive deletions.
  */
-export function deleteFirstSpans(
+export function deleteEarliestDueSpans(
   tx: Transaction,
   partition: Partition,
   spans: readonly DueSpan[],
@@ -49,7 +49,7 @@ export function deleteFirstSpans(
 }
 
 /** Decodes a row of the due index. */
-export function dueSpanOf([key, value]: Row): DueSpan {
+export function decodeDueSpan([key, value]: Row): DueSpan {
   const count = Buffer.from(value.buffer, value.byteOffset, 4).readUInt32LE(0);
   return { due: dueKeyTime(key), offset: dueKeyOffset(key), count };
 }
@@ -67,7 +67,7 @@ export function findDueSpan(
   const start = dueSpanKey(partition, due, 0);
   const end = dueSpanKey(partition, due, offset + 1);
   for (const row of view.range(start, end, { reverse: true, limit: 1 })) {
-    const span = dueSpanOf(row);
+    const span = decodeDueSpan(row);
     return offset < span.offset + span.count ? span : undefined;
   }
   return undefined;

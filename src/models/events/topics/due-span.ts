@@ -21,7 +21,7 @@ export interface FiredSpan extends DueSpan {
 }
 
 /** Counts the pending events of a topic by due time. */
-export class DueCounts extends TimeHistogram {
+export class DueTimeHistogram extends TimeHistogram {
   count({ due, count }: DueSpan, sign: 1 | -1): void {
     this.add(due, sign * count);
   }

@@ -4,7 +4,7 @@ import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
 import { Block, blockSize, writeBlock } from "./block.ts";
 import { editBlock } from "./edited-block.ts";
 import type { BlockChange } from "./edited-block.ts";
-import { scheduleTime } from "../messages/schedule-time.ts";
+import { readScheduleTime } from "../messages/schedule-time.ts";
 
 const createdAt = 77;
 
@@ -51,7 +51,7 @@ function changed(
     const written = new Block(into, block.firstOffset + piece.first);
     assert.equal(written.createdAt, createdAt);
     for (let k = 0; k < written.count; k++) {
-      const at = scheduleTime(written.event(k), 0, written.length(k));
+      const at = readScheduleTime(written.event(k), 0, written.length(k));
       events.push([written.length(k), at, written.due(k), written.isRemoved(k)]);
     }
   }

@@ -5,9 +5,9 @@
 import { keyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import {
-  firedRowEnd,
-  firedRowSpanOf,
-  firedRowStart,
+  firedRowEndSequence,
+  findSpanInFiredRow,
+  firedRowFirstEvent,
   firedRowTime,
   firstFiredSequence,
 } from "./fired.ts";
@@ -35,7 +35,7 @@ export function findFiredSpan(
   if (found !== undefined) return found;
   // Fall back to a full scan, because after a clock step the due times may be in any order.
   for (const row of view.range(partition.firedPrefix + keyU48(from), partition.firedEnd)) {
-    const span = firedRowSpanOf(row, event.offset);
+    const span = findSpanInFiredRow(row, event.offset);
     if (span !== undefined) return span;
   }
   return undefined;
@@ -52,7 +52,7 @@ export function findFiredSpanNear(
 ): FiredSpan | undefined {
   if (offset >= near.offset && offset < near.offset + near.count) return near;
   const row = rowUpTo(view, partition, near.sequence + near.count);
-  return row && firedRowSpanOf(row, offset);
+  return row && findSpanInFiredRow(row, offset);
 }
 
 /**
@@ -72,9 +72,9 @@ function searchBacklog(
     const start = partition.firedPrefix + keyU48(from);
     const [row] = view.range(start, partition.firedEnd, { limit: 1 });
     if (row === undefined) return undefined;
-    const span = firedRowSpanOf(row, event.offset);
+    const span = findSpanInFiredRow(row, event.offset);
     if (span !== undefined) return span;
-    from = firedRowEnd(row);
+    from = firedRowEndSequence(row);
     if (rows < ROWS_BEFORE_SKIP || startsAfter(row, event)) continue;
     for (let low = from, high = partition.nextSequence; low < high;) {
       const middle = Math.floor((low + high) / 2);
@@ -82,14 +82,14 @@ function searchBacklog(
       if (startsAfter(probe, event)) high = firedKeySequence(probe[0]);
       else {
         from = Math.max(from, firedKeySequence(probe[0]));
-        low = Math.max(middle + 1, firedRowEnd(probe));
+        low = Math.max(middle + 1, firedRowEndSequence(probe));
       }
     }
   }
 }
 
 function startsAfter(row: Row, event: FiredEventKey): boolean {
-  const { due, offset } = firedRowStart(row);
+  const { due, offset } = firedRowFirstEvent(row);
   return due > event.due || (due === event.due && offset > event.offset);
 }
 
@@ -108,7 +108,7 @@ export function firstSequenceSince(
     const middle = Math.max(Math.floor((low + high) / 2), high - reach);
     const row = rowUpTo(view, partition, middle);
     if (row !== undefined && firedRowTime(row) >= time) high = firedKeySequence(row[0]);
-    else low = Math.max(middle + 1, row === undefined ? 0 : firedRowEnd(row));
+    else low = Math.max(middle + 1, row === undefined ? 0 : firedRowEndSequence(row));
   }
   return low;
 }

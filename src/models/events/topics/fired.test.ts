@@ -5,10 +5,10 @@ import { shardTimeMs } from "../../../base/ids.ts";
 import type { Row } from "../../../store/base-tree.ts";
 import {
   appendFiredLog,
-  cutFiredRow,
-  firedRowEnd,
+  trimFiredRow,
+  firedRowEndSequence,
   firedRowSpans,
-  firedRowScheduledFrom,
+  firedRowMinScheduleTime,
   firedRowTime,
   firstFiredSequence,
   readFiredLog,
@@ -46,8 +46,8 @@ test("appendFiredLog() numbers events in the order in which they fire", () => {
     { sequence: 5, due: 9, offset: 0, count: 1 },
   ]);
   assert.deepEqual(firedRowSpans(row(0)), runsFired);
-  assert.deepEqual([firedRowEnd(row(0)), firedRowEnd(row(1))], [5, 6]);
-  assert.deepEqual([firedRowTime(row(0)), firedRowScheduledFrom(row(0))], [77, 0]);
+  assert.deepEqual([firedRowEndSequence(row(0)), firedRowEndSequence(row(1))], [5, 6]);
+  assert.deepEqual([firedRowTime(row(0)), firedRowMinScheduleTime(row(0))], [77, 0]);
 });
 
 test("an undone appendFiredLog() releases its sequence numbers", () => {
@@ -63,27 +63,27 @@ test("an undone appendFiredLog() releases its sequence numbers", () => {
   assert.equal(rows().length, 1);
 });
 
-test("cutFiredRow() keeps the last spans with their sequences and times", () => {
+test("trimFiredRow() keeps the last spans with their sequences and times", () => {
   const { append, partition, row, rows, store } = newLog();
   store.now = shardTimeMs(77);
   append();
   store.now = shardTimeMs(99);
-  store.run((tx) => cutFiredRow(tx, partition, { row: row(0), keep: 1 }));
+  store.run((tx) => trimFiredRow(tx, partition, { row: row(0), keep: 1 }));
   assert.deepEqual(firedRowSpans(row(0)), runsFired.slice(1));
-  assert.deepEqual([firedRowEnd(row(0)), firedRowTime(row(0))], [5, 77]);
+  assert.deepEqual([firedRowEndSequence(row(0)), firedRowTime(row(0))], [5, 77]);
   assert.equal(firstFiredSequence(store, partition), 3);
-  store.run((tx) => cutFiredRow(tx, partition, { row: row(0), keep: 0 }));
+  store.run((tx) => trimFiredRow(tx, partition, { row: row(0), keep: 0 }));
   assert.equal(rows().length, 0);
   assert.equal(firstFiredSequence(store, partition), 5);
 });
 
-test("cutFiredRow() cuts inside a span", () => {
+test("trimFiredRow() cuts inside a span", () => {
   const { append, partition, row, store } = newLog();
   append();
-  store.run((tx) => cutFiredRow(tx, partition, { row: row(0), keep: 2, skip: 2 }));
+  store.run((tx) => trimFiredRow(tx, partition, { row: row(0), keep: 2, skip: 2 }));
   const rest = { sequence: 2, due: 50, offset: 12, count: 1 };
   assert.deepEqual(firedRowSpans(row(0)), [rest, runsFired[1]]);
-  assert.deepEqual([firstFiredSequence(store, partition), firedRowEnd(row(0))], [2, 5]);
+  assert.deepEqual([firstFiredSequence(store, partition), firedRowEndSequence(row(0))], [2, 5]);
 });
 
 test("readFiredLog() cuts spans at both ends of the range", () => {

@@ -60,7 +60,7 @@ export function appendFiredLog(
 /**
  * Trims a row to its last `keep` spans, minus their first `skip` events. Deletes it if `keep` is 0.
  */
-export function cutFiredRow(tx: Transaction, partition: Partition, cut: FiredRowCut): void {
+export function trimFiredRow(tx: Transaction, partition: Partition, cut: FiredRowTrim): void {
   const [key, value] = cut.row;
   tx.delete(key);
   const rest = cut.keep === 0 ? [] : firedRowSpans(cut.row).slice(-cut.keep);
@@ -71,20 +71,20 @@ export function cutFiredRow(tx: Transaction, partition: Partition, cut: FiredRow
   assert(skip < first.count, "A span must keep an event");
   const into = tx.reserve(partition.firedPrefix + keyU48(first.sequence + skip), size);
   into.set(value.subarray(0, SPANS_AT));
-  into.writeUInt32LE(firedRowEnd(cut.row) - first.sequence - skip, 12);
+  into.writeUInt32LE(firedRowEndSequence(cut.row) - first.sequence - skip, 12);
   into.set(value.subarray(value.length - SPAN_BYTES * rest.length), SPANS_AT);
   into.writeUIntLE(first.offset + skip, SPANS_AT + 6, 6);
   into.writeUInt32LE(first.count - skip, SPANS_AT + 12);
 }
 
-export interface FiredRowCut {
+export interface FiredRowTrim {
   readonly row: Row;
   readonly keep: number;
   readonly skip?: number;
 }
 
 /** Returns the sequence number after the row's last event. */
-export function firedRowEnd([key, value]: Row): number {
+export function firedRowEndSequence([key, value]: Row): number {
   return firedKeySequence(key) + asBuffer(value).readUInt32LE(12);
 }
 
@@ -104,18 +104,18 @@ export function firedRowTime([, value]: Row): number {
 }
 
 /** Returns the row's smallest schedule time, or 0 if its schedule times equal its due times. */
-export function firedRowScheduledFrom([, value]: Row): number {
+export function firedRowMinScheduleTime([, value]: Row): number {
   return asBuffer(value).readUIntLE(6, 6);
 }
 
 /** Returns the due time and offset of the row's first event. */
-export function firedRowStart([, value]: Row): Pick<DueSpan, "due" | "offset"> {
+export function firedRowFirstEvent([, value]: Row): Pick<DueSpan, "due" | "offset"> {
   const bytes = asBuffer(value);
   return { due: bytes.readUIntLE(SPANS_AT, 6), offset: bytes.readUIntLE(SPANS_AT + 6, 6) };
 }
 
 /** Returns the row's span that contains the offset `wanted`, if there is one. */
-export function firedRowSpanOf([key, value]: Row, wanted: number): FiredSpan | undefined {
+export function findSpanInFiredRow([key, value]: Row, wanted: number): FiredSpan | undefined {
   const bytes = asBuffer(value);
   let sequence = firedKeySequence(key);
   for (let at = SPANS_AT; at < bytes.length; at += SPAN_BYTES) {
@@ -173,7 +173,7 @@ export function firedRowKeyAt(view: ReadView, partition: Partition, sequence: nu
   const key = partition.firedPrefix + keyU48(sequence);
   const upTo = partition.firedPrefix + keyU48(sequence + 1);
   for (const row of view.range(partition.firedPrefix, upTo, { reverse: true, limit: 1 })) {
-    if (firedRowEnd(row) > sequence) return row[0];
+    if (firedRowEndSequence(row) > sequence) return row[0];
   }
   return key;
 }

@@ -9,9 +9,9 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 
 /** Yields to the event loop. Rejects with CLOSED if the database is closing. */
-export type Pause = () => Promise<void>;
+export type EventLoopYield = () => Promise<void>;
 
-export class LongReads {
+export class LongReadRunner {
   readonly #shard: Shard;
   readonly #clock: Clock;
   #running = 0;
@@ -27,7 +27,7 @@ export class LongReads {
    * Runs `read` on a snapshot of the durable state. It should await `pause` every few ms, to let
    * the event loop run.
    */
-  async run<T>(read: (view: Snapshot, pause: Pause) => Promise<T>): Promise<T> {
+  async run<T>(read: (view: Snapshot, pause: EventLoopYield) => Promise<T>): Promise<T> {
     this.checkOpen();
     const view = this.#shard.snapshot();
     this.#running++;

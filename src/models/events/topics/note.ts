@@ -3,7 +3,7 @@
  * watchers.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { PartitionOwner } from "./partition.ts";
+import type { PartitionTopic } from "./partition.ts";
 
 /** A note about the outcome of one attempt. */
 export interface AttemptNote {
@@ -31,7 +31,7 @@ export type HistoryNote =
 export type TimedHistoryNote = HistoryNote & { readonly time: number };
 
 export interface EventWithNote {
-  readonly topic: PartitionOwner;
+  readonly topic: PartitionTopic;
   /** The encoded Event message. */
   readonly event: Uint8Array;
   readonly note: HistoryNote;
@@ -46,6 +46,6 @@ export interface HistoryRecorder {
  * Returns the note for a reschedule from `from` to `to`, or for a cancellation if `to` is
  * undefined.
  */
-export function changeNote(from: number, to: number | undefined): HistoryNote {
+export function createChangeNote(from: number, to: number | undefined): HistoryNote {
   return to === undefined ? { kind: "cancelled" } : { kind: "moved", from, to };
 }

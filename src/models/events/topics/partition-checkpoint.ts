@@ -6,9 +6,15 @@ import { keyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { Block } from "./block.ts";
-import { firedRowEnd } from "./fired.ts";
+import { firedRowEndSequence } from "./fired.ts";
 import type { Partition } from "./partition.ts";
-import { blockKeyOffset, dueKeyTime, jsonValue, partitionKey, readJson } from "./rows.ts";
+import {
+  blockKeyOffset,
+  dueKeyTime,
+  encodeJsonRowValue,
+  partitionKey,
+  decodeJsonRowValue,
+} from "./rows.ts";
 
 /**
  * A checkpoint of a partition's counters. It is written by every operation that cancels or removes
@@ -28,7 +34,7 @@ const noCheckpoint: PartitionRow = { counted: 0, fired: 0, cancelled: 0, bytes: 
 export function loadPartition(view: ReadView, partition: Partition): void {
   const { topic, number } = partition;
   const value = view.get(partitionKey(topic.id, number));
-  const row = value === undefined ? noCheckpoint : readJson<PartitionRow>(value);
+  const row = value === undefined ? noCheckpoint : decodeJsonRowValue<PartitionRow>(value);
   partition.nextOffset = row.counted;
   partition.nextSequence = row.fired;
   partition.cancelled = row.cancelled;
@@ -40,7 +46,7 @@ export function loadPartition(view: ReadView, partition: Partition): void {
     partition.bytes += block.length;
   }
   for (const fired of view.range(firedPrefix, firedEnd, { reverse: true, limit: 1 })) {
-    partition.nextSequence = firedRowEnd(fired);
+    partition.nextSequence = firedRowEndSequence(fired);
   }
   partition.durableSequence = partition.nextSequence;
   partition.appliedOffset = partition.nextOffset;
@@ -51,10 +57,10 @@ export function loadPartition(view: ReadView, partition: Partition): void {
 }
 
 /** Returns the offset after the last stored event, according to the rows of `view`. */
-export function endOffset(view: ReadView, partition: Partition): number {
+export function readPartitionEndOffset(view: ReadView, partition: Partition): number {
   const { topic, number, blocksPrefix, blocksEnd } = partition;
   const value = view.get(partitionKey(topic.id, number));
-  const counted = value === undefined ? 0 : readJson<PartitionRow>(value).counted;
+  const counted = value === undefined ? 0 : decodeJsonRowValue<PartitionRow>(value).counted;
   for (const [key, row] of view.range(blocksPrefix, blocksEnd, { reverse: true, limit: 1 })) {
     return Math.max(counted, new Block(row, blockKeyOffset(key)).endOffset);
   }
@@ -69,5 +75,5 @@ export function putCheckpoint(tx: Transaction, partition: Partition): void {
     cancelled: partition.cancelled,
     bytes: partition.bytes,
   };
-  tx.put(partitionKey(partition.topic.id, partition.number), jsonValue(row));
+  tx.put(partitionKey(partition.topic.id, partition.number), encodeJsonRowValue(row));
 }

@@ -1,24 +1,24 @@
 /** Holds the in-memory state of a topic's partition, which is the unit of event ordering. */
 import type { Key } from "../../../base/key.ts";
-import type { Sleeper } from "../timing/alarm.ts";
+import type { AlarmTarget } from "../timing/alarm.ts";
 import type { GroupPartitionState } from "./group-partition-state.ts";
-import { blocksPrefix, dueIndexPrefix, firedLogPrefix, prefixEnd } from "./rows.ts";
+import { partitionBlocksPrefix, dueIndexPrefix, firedLogPrefix, prefixEnd } from "./rows.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
-import type { DueCounts, DueSpan } from "./due-span.ts";
+import type { DueTimeHistogram, DueSpan } from "./due-span.ts";
 import type { RowTally } from "./row-tally.ts";
 
 /** The fields of a topic that its partitions use. */
-export interface PartitionOwner {
+export interface PartitionTopic {
   readonly id: number;
   readonly name: string;
   readonly ref: TopicRef;
   readonly settings: { readonly dedupTtlMs: number };
 }
 
-export class Partition implements Sleeper {
+export class Partition implements AlarmTarget {
   /** Called when `nextDue` has come. */
   onWake: (partition: Partition) => void = () => {};
-  readonly topic: PartitionOwner;
+  readonly topic: PartitionTopic;
   readonly number: number;
   /** The priority of all events in the partition. Higher priorities are delivered first. */
   readonly priority: number;
@@ -51,13 +51,13 @@ export class Partition implements Sleeper {
   /** The state of each consumer group in this partition. */
   readonly positions = new Set<GroupPartitionState>();
   /** The counts of pending events by due time. They are built when they are first requested. */
-  dueTally: RowTally<DueSpan, DueCounts> | undefined;
+  dueTally: RowTally<DueSpan, DueTimeHistogram> | undefined;
 
-  constructor(topic: PartitionOwner, number: number, priority = 0) {
+  constructor(topic: PartitionTopic, number: number, priority = 0) {
     this.topic = topic;
     this.number = number;
     this.priority = priority;
-    this.blocksPrefix = blocksPrefix(topic.id, number);
+    this.blocksPrefix = partitionBlocksPrefix(topic.id, number);
     this.blocksEnd = prefixEnd(this.blocksPrefix);
     this.duesPrefix = dueIndexPrefix(topic.id, number);
     this.duesEnd = prefixEnd(this.duesPrefix);

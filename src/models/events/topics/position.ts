@@ -13,7 +13,7 @@
  * All numbers are little-endian. An event is settled if it is acknowledged or has moved to a retry,
  * parked or dead letter row. Gaps lie before `sequence`, are ascending, and do not touch.
  */
-export interface UnsettledGap {
+export interface UnfinishedSequenceRange {
   readonly sequence: number;
   readonly count: number;
 }
@@ -27,7 +27,7 @@ export interface StoredGroupPosition {
    * `dueMin` applies only below this offset. Rows of earlier versions lack it, and have no limit.
    */
   readonly dueMinEnd?: number | undefined;
-  readonly gaps: readonly UnsettledGap[];
+  readonly gaps: readonly UnfinishedSequenceRange[];
 }
 
 const GAPS_AT = 28;
@@ -56,7 +56,7 @@ export function encodePosition(position: StoredGroupPosition): Buffer {
 
 export function decodePosition(value: Uint8Array): StoredGroupPosition {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
-  const gaps: UnsettledGap[] = [];
+  const gaps: UnfinishedSequenceRange[] = [];
   const end = GAPS_AT + GAP_BYTES * bytes.readUInt32LE(24);
   for (let at = GAPS_AT; at < end; at += GAP_BYTES) {
     gaps.push({ sequence: bytes.readUIntLE(at, 6), count: bytes.readUInt32LE(at + 6) });

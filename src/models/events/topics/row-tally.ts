@@ -18,10 +18,10 @@ import { prefixEnd } from "./rows.ts";
 const SLICE_ROWS = 1024;
 
 /** The direction of a change: 1 if an item was added, and -1 if it was removed. */
-export type Sign = 1 | -1;
+export type ChangeSign = 1 | -1;
 
 export interface TallySums<Item> {
-  count(item: Item, sign: Sign): void;
+  count(item: Item, sign: ChangeSign): void;
 }
 
 export class RowTally<Item, Kept extends TallySums<Item>> {
@@ -55,7 +55,11 @@ export class RowTally<Item, Kept extends TallySums<Item>> {
   }
 
   /** Records that the operation adds or removes a row. */
-  changed(tx: Transaction, row: { readonly key: Key; readonly item: Item }, sign: Sign): void {
+  changed(
+    tx: Transaction,
+    row: { readonly key: Key; readonly item: Item },
+    sign: ChangeSign,
+  ): void {
     tx.onApplied(() => {
       if (this.#next === undefined || row.key < this.#next) this.sums.count(row.item, sign);
     });

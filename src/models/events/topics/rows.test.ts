@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { keyU48 } from "../../../base/key.ts";
 import {
   blockKeyOffset,
-  blocksPrefix,
-  countersKey,
+  partitionBlocksPrefix,
+  catalogCountersKey,
   deadLetterKey,
   deadLettersPrefix,
   dedupPageKey,
@@ -17,12 +17,12 @@ import {
   firedLogPrefix,
   groupKey,
   groupKeyName,
-  jsonValue,
+  encodeJsonRowValue,
   partitionKey,
   positionKey,
   prefixEnd,
   readDeadLetterKey,
-  readJson,
+  decodeJsonRowValue,
   readRetryKey,
   retriesPrefix,
   retryKey,
@@ -34,10 +34,10 @@ const big = 2 ** 48 - 1;
 
 test("every kind of row has the number it always had", () => {
   const keys = [
-    countersKey,
+    catalogCountersKey,
     topicKey("t"),
     partitionKey(1, 0),
-    blocksPrefix(1, 0),
+    partitionBlocksPrefix(1, 0),
     dueIndexPrefix(1, 0),
     groupKey(1, "g"),
     positionKey(1, 2, 0),
@@ -57,7 +57,7 @@ test("every kind of row has the number it always had", () => {
 });
 
 test("keys decode to the values that they were built from", () => {
-  assert.equal(blockKeyOffset(blocksPrefix(7, 3) + keyU48(big)), big);
+  assert.equal(blockKeyOffset(partitionBlocksPrefix(7, 3) + keyU48(big)), big);
   const due = dueIndexPrefix(7, 3) + keyU48(12) + keyU48(big);
   assert.deepEqual([dueKeyTime(due), dueKeyOffset(due)], [12, big]);
   assert.equal(firedKeySequence(firedLogPrefix(7, 3) + keyU48(5)), 5);
@@ -77,9 +77,11 @@ test("keys sort by topic, partition and number, inside their prefix", () => {
     [255, 0, 0],
     [256, 0, 0],
   ] as const;
-  const keys = places.map(([topic, part, offset]) => blocksPrefix(topic, part) + keyU48(offset));
+  const keys = places.map(
+    ([topic, part, offset]) => partitionBlocksPrefix(topic, part) + keyU48(offset),
+  );
   assert.deepEqual(keys.toSorted(), keys);
-  const prefix = blocksPrefix(1, 0);
+  const prefix = partitionBlocksPrefix(1, 0);
   const inside = keys.filter((key) => key >= prefix && key < prefixEnd(prefix));
   assert.deepEqual(inside, keys.slice(0, 2));
 });
@@ -88,10 +90,10 @@ test("a group's key is never a prefix of another group's key", () => {
   assert.ok(!groupKey(1, "ab").startsWith(groupKey(1, "a")));
 });
 
-test("readJson() gives back what jsonValue() wrote, from a view, too", () => {
+test("decodeJsonRowValue() gives back what encodeJsonRowValue() wrote, from a view, too", () => {
   const value = { text: "ü€😀", list: [1, null], nested: { a: true } };
-  const bytes = jsonValue(value);
+  const bytes = encodeJsonRowValue(value);
   const room = new Uint8Array(bytes.length + 6);
   room.set(bytes, 3);
-  assert.deepEqual(readJson(room.subarray(3, 3 + bytes.length)), value);
+  assert.deepEqual(decodeJsonRowValue(room.subarray(3, 3 + bytes.length)), value);
 });

@@ -67,7 +67,7 @@ import {
 import {
   GLOBAL_TOPIC_NAMESPACE_ID,
   topicRefName,
-  namespaceOf,
+  topicRefNamespaceId,
   topicRef,
 } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
@@ -77,10 +77,10 @@ export const eventsPrefix: Key = "E";
 
 const kind = (number: number): Key => eventsPrefix + keyU8(number);
 
-export const countersKey: Key = kind(0);
+export const catalogCountersKey: Key = kind(0);
 export const topicPrefix: Key = kind(1);
 const partitionPrefix = kind(2);
-export const blockPrefix: Key = kind(3);
+export const allBlocksPrefix: Key = kind(3);
 const duePrefix = kind(4);
 const groupPrefix = kind(5);
 const positionPrefix = kind(6);
@@ -98,7 +98,7 @@ const leftOutKind = kind(17);
 const parkedKind = kind(18);
 const ratePrefix = kind(19);
 const deadTimePrefix = kind(20);
-export const notePrefix = kind(21);
+export const allHistoryNotesPrefix = kind(21);
 export const bulkTaskPrefix: Key = kind(22);
 export const webhookPrefix: Key = kind(23);
 const pastRunsKind = kind(24);
@@ -118,7 +118,7 @@ export const bulkTaskProgressPrefix: Key = kind(36);
 /** The row kinds whose keys continue with the topic id. Deleting a topic deletes these rows. */
 export const perTopicPrefixes: readonly Key[] = [
   partitionPrefix,
-  blockPrefix,
+  allBlocksPrefix,
   duePrefix,
   groupPrefix,
   positionPrefix,
@@ -132,7 +132,7 @@ export const perTopicPrefixes: readonly Key[] = [
   parkedKind,
   ratePrefix,
   deadTimePrefix,
-  notePrefix,
+  allHistoryNotesPrefix,
   webhookPrefix,
   pastRunsKind,
   finishTimesKind,
@@ -147,7 +147,7 @@ export const perTopicPrefixes: readonly Key[] = [
 
 /** The row kinds that belong to a partition, each with the position of its number in the key. */
 export const perPartitionPrefixes: ReadonlyMap<Key, number> = new Map([
-  ...[partitionPrefix, blockPrefix, duePrefix, dedupCoveragePrefix, firedPrefix].map((each) => {
+  ...[partitionPrefix, allBlocksPrefix, duePrefix, dedupCoveragePrefix, firedPrefix].map((each) => {
     return [each, 6] as const;
   }),
   ...[finishTimesKind, consumedKind, idChecksKind, resultsKind].map((each) => [each, 6] as const),
@@ -167,9 +167,9 @@ export function prefixEnd(prefix: Key): Key {
 }
 
 export function topicKey(topic: TopicRef): Key {
-  if (namespaceOf(topic) === GLOBAL_TOPIC_NAMESPACE_ID)
+  if (topicRefNamespaceId(topic) === GLOBAL_TOPIC_NAMESPACE_ID)
     return topicPrefix + keyText(topicRefName(topic));
-  return scopedTopicPrefix + keyU32(namespaceOf(topic)) + keyText(topicRefName(topic));
+  return scopedTopicPrefix + keyU32(topicRefNamespaceId(topic)) + keyText(topicRefName(topic));
 }
 
 /** Decodes the key of a topic's row. */
@@ -184,8 +184,8 @@ export function partitionKey(topicId: number, partition: number): Key {
 }
 
 /** Returns the key prefix of the partition's blocks. */
-export function blocksPrefix(topicId: number, partition: number): Key {
-  return blockPrefix + keyU32(topicId) + keyU16(partition);
+export function partitionBlocksPrefix(topicId: number, partition: number): Key {
+  return allBlocksPrefix + keyU32(topicId) + keyU16(partition);
 }
 
 /** Returns the first offset of the block with this key. */
@@ -300,8 +300,8 @@ export function deadLetterIndexPrefix(topicId: number, groupId: number): Key {
 }
 
 /** Returns the key prefix of the topic's event history. */
-export function notesPrefix(topicId: number): Key {
-  return notePrefix + keyU32(topicId);
+export function topicHistoryNotesPrefix(topicId: number): Key {
+  return allHistoryNotesPrefix + keyU32(topicId);
 }
 
 /** Returns the key prefix of the schedules of a topic, or of all topics. */
@@ -343,11 +343,11 @@ export function finishTimesPrefix(topicId: number, partition: number): Key {
   return finishTimesKind + keyU32(topicId) + keyU16(partition);
 }
 
-export function consumedKey(topicId: number, partition: number): Key {
+export function consumedUntilKey(topicId: number, partition: number): Key {
   return consumedKind + keyU32(topicId) + keyU16(partition);
 }
 
-export function idChecksPrefix(topicId: number, partition: number): Key {
+export function idBlockChecksPrefix(topicId: number, partition: number): Key {
   return idChecksKind + keyU32(topicId) + keyU16(partition);
 }
 
@@ -356,7 +356,7 @@ export function resultKey(topicId: number, partition: number, offset: number): K
 }
 
 /** Reads the offset from the last six bytes of a key. */
-export function readLastOffset(key: Key): number {
+export function readTrailingKeyOffset(key: Key): number {
   return readKeyU48(key, key.length - 6);
 }
 
@@ -387,7 +387,7 @@ export function parkedPrefix(topicId: number, groupId: number, partition?: numbe
 }
 
 /** Returns the key prefix of the recent starts that count toward the group's rate limits. */
-export function ratesPrefix(topicId: number, groupId: number): Key {
+export function rateWindowsPrefix(topicId: number, groupId: number): Key {
   return ratePrefix + keyU32(topicId) + keyU32(groupId);
 }
 
@@ -400,11 +400,11 @@ export function blockersPrefix(topicId: number, groupId: number, partition?: num
   return partition === undefined ? prefix : prefix + keyU16(partition);
 }
 
-export function blockerOfDeadLetter(letter: Key): Key {
+export function deadLetterKeyToBlockerKey(letter: Key): Key {
   return blockerKind + letter.slice(deadLetterPrefix.length);
 }
 
-export function deadLetterOfBlocker(blocker: Key): Key {
+export function blockerKeyToDeadLetterKey(blocker: Key): Key {
   return deadLetterPrefix + blocker.slice(blockerKind.length);
 }
 
@@ -417,12 +417,12 @@ export function readSkippedEventOffset(key: Key): number {
 }
 
 /** Encodes a row value as JSON. */
-export function jsonValue(value: unknown): Buffer {
+export function encodeJsonRowValue(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value), "utf8");
 }
 
 /** Decodes a JSON row value. */
-export function readJson<T>(value: Uint8Array): T {
+export function decodeJsonRowValue<T>(value: Uint8Array): T {
   const text = Buffer.from(value.buffer, value.byteOffset, value.length).toString("utf8");
   return JSON.parse(text) as T;
 }

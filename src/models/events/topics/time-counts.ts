@@ -12,7 +12,7 @@ const WIDTHS_MS = [1, 1e3, 6e4, 6e5, 36e5, 864e5, 864e7, 864e9] as const;
 const SLOTS_MAX = 50_000;
 
 /** A time range for which only the total count is known. */
-export interface TimeSlot {
+export interface HistogramInterval {
   readonly from: number;
   readonly to: number;
   readonly count: number;
@@ -37,12 +37,12 @@ export class TimeHistogram {
    * Adds the counts to the bins between the edges. Intervals that straddle an edge are not added,
    * but are returned.
    */
-  addTo(edges: readonly number[], bins: number[]): TimeSlot[] {
-    const cut: TimeSlot[] = [];
+  addTo(edges: readonly number[], bins: number[]): HistogramInterval[] {
+    const cut: HistogramInterval[] = [];
     const width = this.#widthMs;
     this.#counts.forEach((count, slot) => {
       const from = slot * width;
-      const bin = binOf(edges, from);
+      const bin = binIndexOf(edges, from);
       if ((edges[bin + 1] ?? Number.POSITIVE_INFINITY) < from + width) {
         cut.push({ from, to: from + width, count });
       } else if (bin >= 0 && bin < bins.length) bins[bin] = (bins[bin] as number) + count;
@@ -68,7 +68,7 @@ export class TimeHistogram {
 }
 
 /** Returns the index of the last ascending edge at or before `time`, or -1 if there is none. */
-export function binOf(edges: readonly number[], time: number): number {
+export function binIndexOf(edges: readonly number[], time: number): number {
   let low = 0;
   let high = edges.length;
   while (low < high) {
@@ -83,13 +83,17 @@ export function binOf(edges: readonly number[], time: number): number {
  * Distributes an interval's count over the bins that it overlaps, assuming evenly distributed
  * times.
  */
-export function distributeOverBins(slot: TimeSlot, edges: readonly number[], bins: number[]): void {
+export function distributeOverBins(
+  slot: HistogramInterval,
+  edges: readonly number[],
+  bins: number[],
+): void {
   const { from, to, count } = slot;
   if (count === 0) return;
   const before = (edge: number): number => {
     return Math.round((count * (Math.min(Math.max(edge, from), to) - from)) / (to - from));
   };
-  for (let bin = Math.max(0, binOf(edges, from)); bin < bins.length; bin++) {
+  for (let bin = Math.max(0, binIndexOf(edges, from)); bin < bins.length; bin++) {
     const start = edges[bin] as number;
     if (start >= to) break;
     bins[bin] = (bins[bin] as number) + before(edges[bin + 1] as number) - before(start);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Topic, checkTopicSettings, settingsOf } from "./topic.ts";
+import { Topic, checkTopicSettings, topicSettingsOfRow } from "./topic.ts";
 import type { TopicSettings } from "./topic.ts";
 
 const settings: TopicSettings = {
@@ -47,7 +47,7 @@ test("checkTopicSettings() refuses a setting it does not know", () => {
 test("Topic has its partitions and settings from its row", () => {
   const row = { id: 7, createdAt: 8, ...settings };
   const topic = new Topic("t", row);
-  assert.deepEqual(settingsOf(row), settings);
+  assert.deepEqual(topicSettingsOfRow(row), settings);
   assert.deepEqual(topic.settings, settings);
   assert.deepEqual(
     topic.partitions.map(({ number }) => number),

@@ -9,7 +9,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { movedError } from "../../../base/outcome.ts";
 import type { Retry } from "../messages/retry-policy.ts";
 import { Partition } from "./partition.ts";
-import { topicRefName, namespaceOf, topicRef } from "../messages/topic-ref.ts";
+import { topicRefName, topicRefNamespaceId, topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 
 /** The settings of a topic. TopicSettings in engine/events/events-api.ts describes the fields. */
@@ -102,7 +102,7 @@ export interface TopicRow extends TopicSettings {
 export type ProvisionalTopicState = "forget" | "keep";
 
 /** Extracts the settings from a topic's row. */
-export function settingsOf(row: TopicRow): TopicSettings {
+export function topicSettingsOfRow(row: TopicRow): TopicSettings {
   const { partitions, retentionMs, retentionBytes, dedupTtlMs } = row;
   const { maxAttempts, ackTimeoutMs, retryBackoffMs } = row;
   return {
@@ -155,10 +155,10 @@ export class Topic {
 
   constructor(ref: TopicRef, row: TopicRow) {
     this.name = topicRefName(ref);
-    this.namespaceId = namespaceOf(ref);
+    this.namespaceId = topicRefNamespaceId(ref);
     this.id = row.id;
     this.createdAt = row.createdAt;
-    this.settings = settingsOf(row);
+    this.settings = topicSettingsOfRow(row);
     this.jobs = row.jobs ?? {};
     this.isPaused = row.paused ?? false;
     this.awaited = row.awaited;

@@ -1,7 +1,10 @@
 /** Hand-written parsers for the requests of the most frequent rpcs. Events are left encoded. */
 import { ProtobufReader } from "../../../base/protobuf.ts";
 import type { PublishOptions } from "../../../engine/events/publish-api.ts";
-import { decodePublishOptions, OPTION_FIELD_MAX } from "../../../engine/events/publish-options.ts";
+import {
+  decodePublishOptions,
+  PUBLISH_OPTION_FIELD_NUMBER_MAX,
+} from "../../../engine/events/publish-options.ts";
 
 const publishEventTag = (1 << 3) | 2;
 const publishRequestIdTag = 3 << 3;
@@ -36,7 +39,7 @@ export function readPublishRequest(bytes: Uint8Array): ParsedPublishRequest {
       const view = reader.view();
       event = event.length === 0 ? view : Buffer.concat([event, view]);
     } else if (tag === publishDelayTag) delayMs = reader.varint();
-    else if ((tag & 7) !== 0 || tag >>> 3 > OPTION_FIELD_MAX) reader.skip(tag);
+    else if ((tag & 7) !== 0 || tag >>> 3 > PUBLISH_OPTION_FIELD_NUMBER_MAX) reader.skip(tag);
     else (options ??= new Map()).set(tag >>> 3, reader.varint());
   }
   return { event, delayMs, ...decodePublishOptions(options) };

@@ -6,7 +6,10 @@
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import { checkDelay } from "../../../engine/events/check-delay.ts";
-import type { EncodedEventsApi, EncodedOutcome } from "../../../engine/events/encoded-events.ts";
+import type {
+  EncodedEventsApi,
+  EncodedDeliveryOutcome,
+} from "../../../engine/events/encoded-events.ts";
 import { ackOutcome } from "../../../engine/events/nack-options.ts";
 import {
   encodeAckFailure,
@@ -53,7 +56,7 @@ async function settle(events: AckEvents, request: Buffer): Promise<Buffer> {
   }
 }
 
-function outcomeOf(parts: ParsedAckRequest): EncodedOutcome {
+function outcomeOf(parts: ParsedAckRequest): EncodedDeliveryOutcome {
   const { success, error, stack, delayMs, isPostponed, postponesKey } = parts;
   if (success) return ackOutcome(parts);
   const failed = { ok: false, error, ...(stack === "" ? {} : { stack }) } as const;

@@ -13,7 +13,7 @@ import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { AnyEventInput, EventSelector } from "../../../engine/events/events-api.ts";
-import { eventError } from "../../../models/events/messages/event-error.ts";
+import { eventErrorNumber } from "../../../models/events/messages/event-error.ts";
 import { EventList } from "../../../models/events/messages/event-list.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
@@ -99,7 +99,7 @@ function decodedEvents(request: Bytes): AnyEventInput[] {
   const list = new EventList();
   list.scanBatch(typeof request === "string" ? Buffer.from(request) : request);
   return Array.from({ length: list.count }, (_, at) => {
-    if (list.error[at] !== eventError.none) throw list.refusal(at);
+    if (list.error[at] !== eventErrorNumber.none) throw list.refusal(at);
     const bytes = list.bytes.subarray(list.start[at], list.end[at]);
     return decodeEvent({ bytes, partition: 0, offset: 0, createdAt: 0 });
   });

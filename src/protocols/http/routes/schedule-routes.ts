@@ -5,8 +5,8 @@ import { RUN_SCHEDULES_MAX } from "../../../engine/monitor/schedule-lists.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { admitEvents } from "../admit-request.ts";
 import { PREVIEW_COUNT_MAX } from "../../../models/events/schedules/cron.ts";
-import { runOutcomes } from "../../../models/events/schedules/past-runs.ts";
-import { NAME_CHARACTERS_MAX } from "../../../models/events/schedules/schedule.ts";
+import { scheduleRunOutcomes } from "../../../models/events/schedules/past-runs.ts";
+import { SCHEDULE_NAME_CHARACTERS_MAX } from "../../../models/events/schedules/schedule.ts";
 import {
   cronExpression,
   payloadOf,
@@ -31,7 +31,7 @@ const DAY_MS = 86_400_000;
 const scheduleName = string({
   description: "Name of the schedule, unique in its topic",
   minLength: 1,
-  maxLength: NAME_CHARACTERS_MAX,
+  maxLength: SCHEDULE_NAME_CHARACTERS_MAX,
 });
 const params = object({ topic: topicName, name: scheduleName });
 const search = optional(
@@ -86,7 +86,7 @@ const listSchedules = route({
 const Run = object(
   {
     at: integer(),
-    outcome: oneOf(runOutcomes, {
+    outcome: oneOf(scheduleRunOutcomes, {
       description:
         "late: published a second or more after its time; missed: the server was not running; " +
         "skipped: the run before it was not finished; refused: a quota rejected it",

@@ -7,7 +7,7 @@ import { serverStatisticsRequest } from "../../../engine/auth/statistics-request
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import { hashedKeyPattern } from "../../../models/documents/placement.ts";
 import type { BucketMoveRequest } from "../../../sharding/documents/sharded-documents.ts";
-import type { ShardChange, TopicMoveRequest } from "../../../sharding/shard-control.ts";
+import type { ShardPlanChange, TopicMoveRequest } from "../../../sharding/shard-control.ts";
 import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
 import type { HttpBackend, RouteResult } from "../route.ts";
 import { jsonResponse, ok, route, routeGroup } from "../route.ts";
@@ -189,7 +189,7 @@ export const shardRoutes = routeGroup("Operation", {
 
 async function change(
   { caller, shards }: HttpBackend,
-  wanted: () => ShardChange | TopicMoveRequest | BucketMoveRequest,
+  wanted: () => ShardPlanChange | TopicMoveRequest | BucketMoveRequest,
 ): Promise<RouteResult> {
   if (caller?.account !== undefined) requireAccess(caller.account, adminRequest("failover"));
   if (shards === undefined) {

@@ -12,10 +12,10 @@ import { hiddenText, maySeePayloads } from "../../../engine/operations/payload-p
 import {
   checkWorkflowName,
   workflowStorageName,
-  runName,
+  formatRunLabel,
   WORKFLOW_PREFIX,
 } from "../../../jobs/workflows/run-record.ts";
-import { workflowsApi, workflowWrites } from "../../../jobs/workflows/workflows.ts";
+import { createWorkflowsApi, workflowWriteOperations } from "../../../jobs/workflows/workflows.ts";
 import { admitEvents } from "../admit-request.ts";
 import { eventIdCharsMax } from "../event-json.ts";
 import { checkExactJson } from "../json-payload.ts";
@@ -140,7 +140,7 @@ const getWorkflowRun = route({
   async handle({ params: { workflow, id } }, backend) {
     const run = await authorize(backend, "read", workflow).workflows.get(workflow, id);
     if (run === undefined) {
-      const text = `${runName({ workflow, id })} does not exist, or has expired`;
+      const text = `${formatRunLabel({ workflow, id })} does not exist, or has expired`;
       throw new CronosError("NOT_FOUND", text, { details: { workflow, id } });
     }
     const access = backend.caller?.account?.access;
@@ -181,7 +181,7 @@ const startWorkflowRun = route({
     const started = await store.transact(async (writer, tx) => {
       if ((await tx.bucket(workflowStorageName({ workflow }), namespace).count({ _id: id })) > 0)
         return false;
-      await workflowWrites.start(store, writer, definition, id, input);
+      await workflowWriteOperations.start(store, writer, definition, id, input);
       return true;
     });
     return { status: started ? 201 : 200, body: { started } };
@@ -263,7 +263,7 @@ function authorize({ library, caller }: HttpBackend, action: WorkflowAction, wor
   }
   if (library === undefined) throw new CronosError("NOT_FOUND", "This server has no workflows");
   const store = guardedStore(library, { account, namespace });
-  return { store, namespace, workflows: workflowsApi(store) };
+  return { store, namespace, workflows: createWorkflowsApi(store) };
 }
 
 function withoutPayloads(run: WorkflowRun): WorkflowRun {

@@ -22,7 +22,7 @@ import { isCronosError } from "../../../base/errors.ts";
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import { checkDelay } from "../../../engine/events/check-delay.ts";
 import { settleDeliveryIn } from "../../../engine/library/event-change.ts";
-import type { EncodedOutcome } from "../../../engine/events/encoded-events.ts";
+import type { EncodedDeliveryOutcome } from "../../../engine/events/encoded-events.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { ackOutcome } from "../../../engine/events/nack-options.ts";
 import type { RespClient } from "../command.ts";
@@ -172,7 +172,7 @@ async function extend(
 /** A parsed ACK, NACK or POSTPONE: the deliveries and their outcome. */
 export interface SettleRequest {
   readonly ids: readonly string[];
-  readonly outcome: EncodedOutcome;
+  readonly outcome: EncodedDeliveryOutcome;
 }
 
 /**

@@ -22,7 +22,7 @@ import {
 } from "../../../engine/events/duplicate-prediction.ts";
 import type { DuplicatePrediction } from "../../../engine/events/duplicate-prediction.ts";
 import type { PublishOptions } from "../../../engine/events/publish-api.ts";
-import { checkPublishOptions, isReplacing } from "../../../engine/events/publish-options.ts";
+import { checkPublishOptions, hasReplaceOption } from "../../../engine/events/publish-options.ts";
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
 import { eventsAuditEntry } from "../../../engine/operations/audit-texts.ts";
 import type { AuditedEventChange } from "../../../engine/operations/audit-texts.ts";
@@ -91,7 +91,7 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
   const { event, options } = parsePublish(client, args);
   const { engine } = client.server;
   const { topic, id } = event;
-  const replace = isReplacing(options.replace);
+  const replace = hasReplaceOption(options.replace);
   const away = remoteEvents(client, topic);
   if (away !== undefined) {
     return away.publish(event, options).then((done) => writeReceipt(reply, done, replace));

@@ -4,7 +4,10 @@
  * were still waiting at that moment.
  */
 import { isOutcomeUnknown } from "../../../sharding/links/local-shard.ts";
-import { outdatedMapMessage, outdatedMapError } from "../../../sharding/placement/routes.ts";
+import {
+  outdatedSlotMapMessage,
+  outdatedSlotMapError,
+} from "../../../sharding/placement/routes.ts";
 import type { CountedCommand, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -34,7 +37,7 @@ interface RoutingState {
   readonly watches: Watches;
 }
 
-const outdatedReply = Buffer.from(`-TRYAGAIN ${outdatedMapMessage}\r\n`);
+const outdatedReply = Buffer.from(`-TRYAGAIN ${outdatedSlotMapMessage}\r\n`);
 
 export class CommandExecutor {
   /** The routing state, or undefined before its first use and after reset(). */
@@ -96,7 +99,7 @@ export class CommandExecutor {
       const asked = forwarder.ask(shard, command, "commands");
       if (isBlocking && client.connection.isEnding === true) proxy.cancel("timeout");
       const answer = await this.closeIfOutcomeUnknown(asked, isWrite(command));
-      if (answer.equals(outdatedReply)) throw outdatedMapError();
+      if (answer.equals(outdatedReply)) throw outdatedSlotMapError();
       reply.raw(answer);
       if (isBlocking) client.connection.whenSent((isSent) => isSent && proxy.sent());
     } finally {

@@ -1,7 +1,7 @@
 /** Runs a blocking command whose keys are on several shards, outside any transaction. */
 import { must } from "../../../base/assert.ts";
 import { runAcrossShards } from "../../../sharding/keys/cross-shard-work.ts";
-import type { CrossShardWork } from "../../../sharding/keys/cross-shard-work.ts";
+import type { CrossShardKeyRunner } from "../../../sharding/keys/cross-shard-work.ts";
 import type { UnblockReason } from "../../clients.ts";
 import type { SentCommand } from "../command.ts";
 import { runWithoutBlocking, startBlocking } from "../commands/blocking.ts";
@@ -33,7 +33,7 @@ export async function runCrossShardBlocking(
     return runWithoutBlocking(() => void spec.handler(client, args, writer));
   };
   const plan = () => keyPlanOf(parts, command);
-  const run = (work: CrossShardWork) => work.complete(keyNames(command), handle);
+  const run = (work: CrossShardKeyRunner) => work.complete(keyNames(command), handle);
   client.cancelWait = (why) => (ended.why = why);
   const deferred = await shards.routes
     .runRouted(() => runAcrossShards(coordinator, { plan }, run))

@@ -15,8 +15,8 @@ import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { assumedNamespaceIn } from "../../../engine/keys/assumed-namespace.ts";
 import {
-  unknownToAborted,
-  abortToNotRun,
+  convertUnknownOutcomeToAbort,
+  convertAbortToNotRunError,
   abortedError,
   reasonEnded,
 } from "../../../sharding/links/local-shard.ts";
@@ -176,7 +176,7 @@ export class CrossShardExec {
       await Promise.allSettled(replies);
       if (!isOwn) coordinator.fail(error);
       coordinator.rollback();
-      throw abortToNotRun(unknownToAborted(error));
+      throw convertAbortToNotRunError(convertUnknownOutcomeToAbort(error));
     }
     const results = isOwn ? (await coordinator.end()).results : [];
     for (const [index, at] of atCommit.entries()) replies[at] = results[index];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
-import { CrossShardWork } from "../../../sharding/keys/cross-shard-work.ts";
+import { CrossShardKeyRunner } from "../../../sharding/keys/cross-shard-work.ts";
 
 test("scripts that compete for undeclared keys all succeed, also in MULTI", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3, delayMsMax: 2 });
@@ -29,7 +29,7 @@ test("scripts that compete for undeclared keys all succeed, also in MULTI", asyn
 
 test("a script on thousands of undeclared keys needs few round trips", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const { mock } = t.mock.method(CrossShardWork.prototype, "fetch");
+  const { mock } = t.mock.method(CrossShardKeyRunner.prototype, "fetch");
   const fill = "for n = 1, 2000 do redis.call('hset', n, 'f', n) redis.call('lpush', 'ids', n) end";
   const drain = "for n = 1, 2000 do redis.call('del', redis.call('rpop', 'ids')) end";
   for (const [source, keys] of [

@@ -16,10 +16,13 @@ import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { LockPlan } from "../../../sharding/keys/several-keys.ts";
 import { runAcrossShards, unwrapOutcome } from "../../../sharding/keys/cross-shard-work.ts";
-import type { AttemptOutcome, CrossShardWork } from "../../../sharding/keys/cross-shard-work.ts";
+import type {
+  AttemptOutcome,
+  CrossShardKeyRunner,
+} from "../../../sharding/keys/cross-shard-work.ts";
 import {
   reasonLocksNeeded,
-  unknownToAborted,
+  convertUnknownOutcomeToAbort,
   abortedError,
 } from "../../../sharding/links/local-shard.ts";
 import type { CountedCommand, SingleShardScript } from "../command.ts";
@@ -57,7 +60,7 @@ export function runCrossShardScript(parts: RoutingContext, call: ScriptCall): Pr
     if (call.keys.length === 0) keys.addShard(META_SHARD);
     return keys.addKeys(coordinator.namespaceIdOf(client.session.namespaceName) ?? 0, call.keys);
   };
-  const run = (work: CrossShardWork) => new CrossShardScript(parts, work, call).complete(seed);
+  const run = (work: CrossShardKeyRunner) => new CrossShardScript(parts, work, call).complete(seed);
   // The script may have run SELECT, so other shards need the client's context again.
   return runAcrossShards(coordinator, { plan, found }, run).finally(
     () => parts.forwarder.context++,
@@ -82,7 +85,7 @@ export async function sendScript(
 
 class CrossShardScript implements ScriptHost {
   readonly #parts: RoutingContext;
-  readonly #work: CrossShardWork;
+  readonly #work: CrossShardKeyRunner;
   readonly #call: ScriptCall;
   readonly #commands: ScriptCommands;
   readonly #replies: Buffer[] = [];
@@ -93,7 +96,7 @@ class CrossShardScript implements ScriptHost {
   /** Whether commands were sent to shards, so that a failure must abort the whole transaction. */
   #hasSent = false;
 
-  constructor(parts: RoutingContext, work: CrossShardWork, call: ScriptCall) {
+  constructor(parts: RoutingContext, work: CrossShardKeyRunner, call: ScriptCall) {
     this.#parts = parts;
     this.#work = work;
     this.#call = call;
@@ -119,7 +122,7 @@ class CrossShardScript implements ScriptHost {
       const why = `it needed more than ${RUNS_MAX} round trips between shards`;
       throw new CronosError("TOO_LARGE", `Script was stopped and rolled back: ${why}`);
     } catch (error) {
-      if (this.#hasSent) coordinator.fail(unknownToAborted(error));
+      if (this.#hasSent) coordinator.fail(convertUnknownOutcomeToAbort(error));
       throw error;
     } finally {
       if (session.namespaceName !== namespaceName) session.enterNamespace(namespaceName);

@@ -13,8 +13,8 @@ import { CronosError } from "../../../base/errors.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { DuplicatePredictor } from "../../../engine/events/duplicate-prediction.ts";
 import type { DuplicatePrediction } from "../../../engine/events/duplicate-prediction.ts";
-import { isReplacing } from "../../../engine/events/publish-options.ts";
-import type { AddedChange, RoutedChanges } from "../../../sharding/topics/routed-changes.ts";
+import { hasReplaceOption } from "../../../engine/events/publish-options.ts";
+import type { PendingTopicChange, RoutedChanges } from "../../../sharding/topics/routed-changes.ts";
 import { topicNameOf } from "../../../sharding/topics/topic-change.ts";
 import type { TopicChange } from "../../../sharding/topics/topic-change.ts";
 import type { RespClient, SentCommand } from "../command.ts";
@@ -58,7 +58,7 @@ export class DeferredCommand {
 
   async queue(reply: ReplyWriter): Promise<void> {
     const first = must(this.#own[0]);
-    const isAsked = first.kind === "publish" && !isReplacing(first.options.replace);
+    const isAsked = first.kind === "publish" && !hasReplaceOption(first.options.replace);
     const isKnown = await (isAsked && this.#changes.isKnown(first.namespaceId, first.event));
     const expectation = this.#expect(first, isKnown);
     const expected = isAsked ? expectation : undefined;
@@ -101,7 +101,7 @@ export class DeferredCommand {
    * Adds the changes, and returns the change that has a result. Acknowledgements have none: they
    * succeed, or the transaction fails.
    */
-  #add(): AddedChange | undefined {
+  #add(): PendingTopicChange | undefined {
     // Record the pending change, because a later script of the same EXEC may publish the same event
     // id.
     this.#expect(must(this.#own[0]), false);
@@ -118,14 +118,14 @@ export class DeferredCommand {
     return change.kind === "publish" ? ids.published(topic, change.event.id, isKnown) : undefined;
   }
 
-  #write(reply: ReplyWriter, added: AddedChange | undefined): void {
+  #write(reply: ReplyWriter, added: PendingTopicChange | undefined): void {
     if (added === undefined) return reply.integer(this.#own.length);
     const { change } = added;
     const results = [...added.results.values()];
     const { error, receipt } = must(results[0]);
     if (error) return reply.error(errorText(new CronosError(error.code, error.message)));
     if (change.kind === "publish") {
-      return writeReceipt(reply, must(receipt), isReplacing(change.options.replace));
+      return writeReceipt(reply, must(receipt), hasReplaceOption(change.options.replace));
     }
     return reply.integer(results.reduce((sum, { count = 0 }) => sum + count, 0));
   }

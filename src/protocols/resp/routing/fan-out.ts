@@ -4,7 +4,7 @@ import type { Key } from "../../../base/key.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../../engine/common/all-settled-or-throw.ts";
 import type { KeyListSlice } from "../../../sharding/transactions/key-operations.ts";
-import { LockPlan, sliceAcrossShards } from "../../../sharding/keys/several-keys.ts";
+import { LockPlan, listKeysAcrossShards } from "../../../sharding/keys/several-keys.ts";
 import { keyTypes } from "../../../models/keys/header.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { matchesScanOptions, parseScanRequest } from "../commands/scan.ts";
@@ -152,7 +152,7 @@ async function scan(
   const found: Key[] = [];
   let from: Key | undefined = await shared.placeOf(cursor, of);
   for (let limit = options.count; limit > 0 && from !== undefined;) {
-    const { keys, next }: KeyListSlice = await sliceAcrossShards(coordinator, namespace, {
+    const { keys, next }: KeyListSlice = await listKeysAcrossShards(coordinator, namespace, {
       prefix,
       from,
       limit,

@@ -9,7 +9,7 @@
 import { must } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/fifo.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
-import type { Branch } from "../../../sharding/transactions/branch.ts";
+import type { TransactionBranch } from "../../../sharding/transactions/branch.ts";
 import type { SlotRoutes } from "../../../sharding/placement/routes.ts";
 import type { UnblockReason } from "../../clients.ts";
 import { ConnectedClient } from "../client.ts";
@@ -96,7 +96,7 @@ export interface ProxiedSessionOutput {
 export interface ProxiedSessionParts {
   readonly server: ListeningServer;
   readonly routes: SlotRoutes;
-  readonly branch: Branch;
+  readonly branch: TransactionBranch;
   readonly slab: ReplySlab;
   readonly output: ProxiedSessionOutput;
   readonly waits: CommandRouter["waits"];
@@ -106,7 +106,7 @@ export interface ProxiedSessionParts {
 
 export class ProxiedSession implements ClientConnection, LocalShardSession {
   readonly client: ConnectedClient;
-  readonly branch: Branch;
+  readonly branch: TransactionBranch;
   version = 0;
   readonly #parts: ProxiedSessionParts;
   readonly #relaysMessages: boolean;

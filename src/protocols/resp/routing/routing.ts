@@ -25,7 +25,7 @@ import { SessionProxy } from "./session-proxy.ts";
 import { Router } from "./router.ts";
 import type { RouterHost } from "./router.ts";
 import { SharedClients } from "./shared-clients.ts";
-import { createPerShard } from "../../../cluster/links.ts";
+import { createPerShardArray } from "../../../cluster/links.ts";
 import { deliverToSubscribers } from "../messages.ts";
 import { portableError } from "../transaction-failure.ts";
 
@@ -62,9 +62,9 @@ export class Routing implements RespRouting, RouterHost {
     this.shards = shards;
     this.#server = new ListeningServer({ ...options, limits: undefined, routing: undefined });
     this.shared = new SharedClients(links, this.#server);
-    this.#sessions = createPerShard(() => new Map());
-    this.#proxies = createPerShard(() => new Map());
-    this.#slabs = createPerShard(() => new ReplySlab());
+    this.#sessions = createPerShardArray(() => new Map());
+    this.#proxies = createPerShardArray(() => new Map());
+    this.#slabs = createPerShardArray(() => new ReplySlab());
     this.#service = links.offer<Calls>("resp", {
       take: (from, client, batch) => this.#sessionFor(from, client, batch).take(batch),
       read: (from, client, bytes) => this.#sessions[from]?.get(client)?.read(bytes),

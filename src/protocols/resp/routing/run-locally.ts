@@ -3,7 +3,7 @@ import { must } from "../../../base/assert.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
-import type { Branch } from "../../../sharding/transactions/branch.ts";
+import type { TransactionBranch } from "../../../sharding/transactions/branch.ts";
 import type { KeyAccess } from "../../../sharding/transactions/command-admission.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
@@ -54,7 +54,7 @@ export function applyClientContext(client: RespClient, context: ClientContext): 
 /** A client's session on this shard. `version` is the slot map version that routed its commands. */
 export interface LocalShardSession {
   readonly client: RespClient;
-  readonly branch: Branch;
+  readonly branch: TransactionBranch;
   readonly version: number;
 }
 
