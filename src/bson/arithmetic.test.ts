@@ -3,11 +3,11 @@ import { test } from "node:test";
 import {
   absolute,
   add,
-  addExactly,
+  addUnlessOverflow,
   divide,
   modulo,
   multiply,
-  multiplyExactly,
+  multiplyUnlessOverflow,
   round,
   subtract,
   toDecimal,
@@ -58,12 +58,12 @@ test("add() has the widest type of its operands", () => {
   }
 });
 
-test("addExactly() and multiplyExactly() are undefined when an int64 overflows", () => {
-  assert.equal(addExactly(longMax, 1), undefined);
-  assert.equal(addExactly(longMin, -1n), undefined);
-  assert.equal(multiplyExactly(longMax, 2), undefined);
-  assert.equal(shown(addExactly(2 ** 31 - 1, 1)), "2147483648n");
-  assert.equal(shown(multiplyExactly(2 ** 30, 2 ** 30)), "1152921504606846976n");
+test("addUnlessOverflow() and multiplyUnlessOverflow() are undefined when an int64 overflows", () => {
+  assert.equal(addUnlessOverflow(longMax, 1), undefined);
+  assert.equal(addUnlessOverflow(longMin, -1n), undefined);
+  assert.equal(multiplyUnlessOverflow(longMax, 2), undefined);
+  assert.equal(shown(addUnlessOverflow(2 ** 31 - 1, 1)), "2147483648n");
+  assert.equal(shown(multiplyUnlessOverflow(2 ** 30, 2 ** 30)), "1152921504606846976n");
 });
 
 test("subtract(), multiply(), divide() and modulo() follow the types", () => {

@@ -4,8 +4,8 @@
  *   int32  < int64 < double < decimal
  *
  * An int32 that overflows becomes an int64. An int64 overflow yields a double in expressions but is
- * an error in updates. Therefore addExactly() and multiplyExactly() return undefined on overflow,
- * and the others return a double.
+ * an error in updates. Therefore addUnlessOverflow() and multiplyUnlessOverflow() return undefined
+ * on overflow, and the others return a double.
  */
 import { INT64_MIN, isInt64 } from "../base/bigints.ts";
 import {
@@ -134,12 +134,12 @@ function calculateWidely(operation: Operation, a: BsonNumber, b: BsonNumber): Bs
 }
 
 /** Returns the sum, or undefined on int64 overflow. */
-export function addExactly(a: BsonNumber, b: BsonNumber): BsonNumber | undefined {
+export function addUnlessOverflow(a: BsonNumber, b: BsonNumber): BsonNumber | undefined {
   return calculate(addition, a, b);
 }
 
 /** Returns the product, or undefined on int64 overflow. */
-export function multiplyExactly(a: BsonNumber, b: BsonNumber): BsonNumber | undefined {
+export function multiplyUnlessOverflow(a: BsonNumber, b: BsonNumber): BsonNumber | undefined {
   return calculate(multiplication, a, b);
 }
 

@@ -5,7 +5,7 @@
 import { countWork } from "../base/work-meter.ts";
 import { compareUtf8, compareValues, comparatorForNestedValues } from "./compare.ts";
 import type { StringComparator } from "./compare.ts";
-import { classOfType } from "./ordered-key.ts";
+import { typeClassOf } from "./ordered-key.ts";
 import { ElementCursor, readValue } from "./read.ts";
 import type { RawValue } from "./read.ts";
 import { bsonTypes, bsonTypeOf } from "./types.ts";
@@ -28,7 +28,7 @@ export function compareRaw(
 
 function compareClasses({ type }: RawValue, value: BsonValue): number {
   const other = bsonTypeOf(value);
-  return type === other ? 0 : classOfType(type) - classOfType(other);
+  return type === other ? 0 : typeClassOf(type) - typeClassOf(other);
 }
 
 function compareInClass(raw: RawValue, value: BsonValue, compareText?: StringComparator): number {

@@ -4,7 +4,7 @@
  */
 import { compareKeys } from "../base/key.ts";
 import { countWorkForBytes, countWork, workMeter } from "../base/work-meter.ts";
-import { classOfType, orderedKey, typeClasses } from "./ordered-key.ts";
+import { typeClassOf, orderedKey, typeClasses } from "./ordered-key.ts";
 import { BsonSymbol, Decimal128, Double, isArray, isDocument, bsonTypeOf } from "./types.ts";
 import type { Binary, BsonArray, BsonDate, BsonDocument, BsonValue, ObjectId } from "./types.ts";
 
@@ -63,7 +63,7 @@ export function compareWithinBudget(
   try {
     const order = compareValues(a, b, compareText?.unlessLong ?? compareText);
     if (!Number.isNaN(order)) return order;
-    return isDocumentOrArray(a) || classOfType(bsonTypeOf(a)) === typeClasses.string
+    return isDocumentOrArray(a) || typeClassOf(bsonTypeOf(a)) === typeClasses.string
       ? undefined
       : order;
   } finally {
@@ -85,8 +85,8 @@ function compareAny(a: BsonValue, b: BsonValue, compareText: StringComparator): 
   if (isDocument(a) && isDocument(b))
     return compareDocuments(a, b, comparatorForNestedValues(compareText));
   if (isArray(a) && isArray(b)) return compareArrays(a, b, comparatorForNestedValues(compareText));
-  const classOfA = classOfType(bsonTypeOf(a));
-  const order = classOfA - classOfType(bsonTypeOf(b));
+  const classOfA = typeClassOf(bsonTypeOf(a));
+  const order = classOfA - typeClassOf(bsonTypeOf(b));
   if (order !== 0) return order;
   switch (classOfA) {
     case typeClasses.number: {
@@ -200,7 +200,7 @@ type Field = readonly [name: string, value: BsonValue];
  */
 export function compareFieldTypeAndName(a: Field, b: Field): number {
   if (a[0] === b[0]) return 0;
-  return classOfType(bsonTypeOf(a[1])) - classOfType(bsonTypeOf(b[1])) || compareUtf8(a[0], b[0]);
+  return typeClassOf(bsonTypeOf(a[1])) - typeClassOf(bsonTypeOf(b[1])) || compareUtf8(a[0], b[0]);
 }
 
 function compareArrays(a: BsonArray, b: BsonArray, compareText: StringComparator): number {

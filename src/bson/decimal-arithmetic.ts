@@ -2,7 +2,7 @@
  * IEEE 754 decimal arithmetic with 34 digits and half-to-even rounding. An exact result keeps the
  * preferred exponent of its operands (1.20 + 1.3 = 2.50); an inexact result has 34 digits.
  */
-import { DECIMAL_DIGITS_MAX, EXPONENT_MAX, EXPONENT_MIN } from "./decimal.ts";
+import { DECIMAL_DIGITS_MAX, DECIMAL128_EXPONENT_MAX, DECIMAL128_EXPONENT_MIN } from "./decimal.ts";
 import type { Decimal, FiniteDecimal } from "./decimal.ts";
 
 const fullCoefficient = 10n ** BigInt(DECIMAL_DIGITS_MAX);
@@ -24,7 +24,7 @@ type Parts = Omit<FiniteDecimal, "kind">;
 /** Rounds half to even to the nearest decimal128. A number that is too large becomes infinite. */
 export function roundedDecimal({ isNegative, coefficient, exponent }: Parts): Decimal {
   const digits = countDigits(coefficient);
-  const extra = Math.max(digits - DECIMAL_DIGITS_MAX, EXPONENT_MIN - exponent, 0);
+  const extra = Math.max(digits - DECIMAL_DIGITS_MAX, DECIMAL128_EXPONENT_MIN - exponent, 0);
   let rounded = coefficient;
   let power = exponent + extra;
   if (extra > digits) rounded = 0n;
@@ -33,9 +33,9 @@ export function roundedDecimal({ isNegative, coefficient, exponent }: Parts): De
     rounded /= 10n;
     power++;
   }
-  if (power > EXPONENT_MAX) {
-    const missing = power - EXPONENT_MAX;
-    power = EXPONENT_MAX;
+  if (power > DECIMAL128_EXPONENT_MAX) {
+    const missing = power - DECIMAL128_EXPONENT_MAX;
+    power = DECIMAL128_EXPONENT_MAX;
     if (rounded !== 0n) {
       if (countDigits(rounded) + missing > DECIMAL_DIGITS_MAX) return infiniteDecimal(isNegative);
       rounded *= 10n ** BigInt(missing);
@@ -60,7 +60,7 @@ export function padToFullPrecision(value: Decimal): Decimal {
   if (value.kind !== "finite" || value.coefficient === 0n) return value;
   const more = Math.min(
     DECIMAL_DIGITS_MAX - countDigits(value.coefficient),
-    value.exponent - EXPONENT_MIN,
+    value.exponent - DECIMAL128_EXPONENT_MIN,
   );
   if (more <= 0) return value;
   const coefficient = value.coefficient * 10n ** BigInt(more);
@@ -126,7 +126,7 @@ export function divideDecimals(a: Decimal, b: Decimal): Decimal {
     return b.kind === "infinity" ? decimalNaN : infiniteDecimal(isNegative);
   }
   if (b.kind === "infinity") {
-    return roundedDecimal({ isNegative, coefficient: 0n, exponent: EXPONENT_MIN });
+    return roundedDecimal({ isNegative, coefficient: 0n, exponent: DECIMAL128_EXPONENT_MIN });
   }
   if (b.coefficient === 0n) {
     return a.coefficient === 0n ? decimalNaN : infiniteDecimal(isNegative);

@@ -58,18 +58,21 @@ export function printDecimal(value: Decimal128): string {
   const { coefficient, exponent } = decimal;
   const digits = String(coefficient);
   const isPlain = exponent <= 0 && exponent + digits.length - 1 >= PLAIN_EXPONENT_MIN;
-  return sign + (isPlain ? plainNotation(digits, exponent) : scientificNotation(digits, exponent));
+  return (
+    sign +
+    (isPlain ? formatPlainNotation(digits, exponent) : formatScientificNotation(digits, exponent))
+  );
 }
 
 /** Formats digits * 10^exponent without an exponent, as in "0.050" or "1500". */
-export function plainNotation(digits: string, exponent: number): string {
+export function formatPlainNotation(digits: string, exponent: number): string {
   if (exponent >= 0) return digits === "0" ? digits : digits + "0".repeat(exponent);
   const padded = digits.padStart(1 - exponent, "0");
   return `${padded.slice(0, exponent)}.${padded.slice(exponent)}`;
 }
 
 /** Formats digits * 10^exponent with one digit before the point, as in "1.25E+10". */
-export function scientificNotation(digits: string, exponent: number): string {
+export function formatScientificNotation(digits: string, exponent: number): string {
   const fraction = digits.length > 1 ? `.${digits.slice(1)}` : "";
   const power = exponent + digits.length - 1;
   return `${digits[0]}${fraction}E${power < 0 ? "" : "+"}${power}`;

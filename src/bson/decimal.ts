@@ -17,9 +17,9 @@ import { Decimal128 } from "./types.ts";
 const DECIMAL_WORK = 100;
 
 export const DECIMAL_DIGITS_MAX = 34;
-export const EXPONENT_MIN = -6176;
-export const EXPONENT_MAX = 6111;
-const EXPONENT_BIAS = -EXPONENT_MIN;
+export const DECIMAL128_EXPONENT_MIN = -6176;
+export const DECIMAL128_EXPONENT_MAX = 6111;
+const EXPONENT_BIAS = -DECIMAL128_EXPONENT_MIN;
 const COEFFICIENT_BITS = 113n;
 const coefficientMax = 10n ** BigInt(DECIMAL_DIGITS_MAX) - 1n;
 const coefficientMask = (1n << COEFFICIENT_BITS) - 1n;

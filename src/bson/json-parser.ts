@@ -13,7 +13,7 @@ import { isInt64 } from "../base/bigints.ts";
 import { CronosError } from "../base/errors.ts";
 import { parseJsonFragment } from "../base/plain-json.ts";
 import { formatLineAndColumn } from "../base/plain-text.ts";
-import { DEPTH_MAX } from "./read.ts";
+import { BSON_DEPTH_MAX } from "./read.ts";
 import { toBsonDouble, isInt32 } from "./types.ts";
 import type { BsonDocument, BsonValue } from "./types.ts";
 
@@ -243,8 +243,8 @@ export class JsonParser {
   }
 
   #enter(): void {
-    if (++this.#depth > DEPTH_MAX) {
-      this.#fail(this.#at, `more than ${DEPTH_MAX} levels of objects and arrays`);
+    if (++this.#depth > BSON_DEPTH_MAX) {
+      this.#fail(this.#at, `more than ${BSON_DEPTH_MAX} levels of objects and arrays`);
     }
     this.#at++;
   }

@@ -92,7 +92,7 @@ const classesByType: ReadonlyMap<number, number> = new Map([
 ]);
 
 /** Returns the class of a BSON type. A range filter matches only values in its operand's class. */
-export function classOfType(type: number): number {
+export function typeClassOf(type: number): number {
   return classesByType.get(type) ?? typeClasses.undefined;
 }
 
@@ -183,17 +183,17 @@ function rareKey(value: Binary | Timestamp | BsonRegex | Code | DbPointer): Key 
 function documentKey(document: BsonDocument): Key {
   countWork(8 * document.size);
   let key = "";
-  for (const [name, value] of document) key += fieldKey(name, orderedKey(value));
+  for (const [name, value] of document) key += orderedKeyOfField(name, orderedKey(value));
   return key + end;
 }
 
 /** Builds one field's part of a document key from the field's name and the key of its value. */
-export function fieldKey(name: string, valueKey: Key): Key {
+export function orderedKeyOfField(name: string, valueKey: Key): Key {
   return valueKey.slice(0, 1) + keyText(name) + valueKey.slice(1);
 }
 
 /** Builds the key of an array or document from the keys of its elements or fields. */
-export function nestedKey(value: BsonArray | BsonDocument, parts: readonly Key[]): Key {
+export function orderedKeyOfContainer(value: BsonArray | BsonDocument, parts: readonly Key[]): Key {
   return [isArray(value) ? arrayStart : documentStart, ...parts, end].join("");
 }
 

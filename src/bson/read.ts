@@ -27,7 +27,7 @@ import {
 import type { BsonDocument, BsonValue } from "./types.ts";
 
 /** Deepest nesting of documents and arrays that is accepted. */
-export const DEPTH_MAX = 200;
+export const BSON_DEPTH_MAX = 200;
 
 const SHORTEST_DOCUMENT = 5;
 const OBJECT_ID_BYTES = 12;
@@ -302,7 +302,7 @@ interface Nested {
 }
 
 function checkNested(bytes: Buffer, { at, end, depth }: Nested): number {
-  if (depth > DEPTH_MAX) throw invalid(`it is nested more than ${DEPTH_MAX} levels deep`);
+  if (depth > BSON_DEPTH_MAX) throw invalid(`it is nested more than ${BSON_DEPTH_MAX} levels deep`);
   if (end - at < SHORTEST_DOCUMENT) throw invalid("it is truncated");
   const length = int32At(bytes, at);
   const last = at + length - 1;

@@ -9,8 +9,8 @@ import {
   isNumeric,
   maxKey,
   minKey,
-  nameOfType,
-  typeName,
+  typeNameOfCode,
+  typeNameOfValue,
   bsonTypeByName,
   bsonTypeOf,
   undefinedValue,
@@ -36,15 +36,16 @@ test("bsonTypeOf() returns a value's BSON type", () => {
     [maxKey, "maxKey"],
     [undefinedValue, "undefined"],
   ];
-  for (const [value, name] of cases) assert.equal(typeName(value), name);
-  assert.equal(typeName(undefined), "missing");
+  for (const [value, name] of cases) assert.equal(typeNameOfValue(value), name);
+  assert.equal(typeNameOfValue(undefined), "missing");
   assert.equal(bsonTypeOf(5), bsonTypes.int32);
 });
 
 test("type names and type codes convert in both directions", () => {
-  for (const type of Object.values(bsonTypes)) assert.equal(bsonTypeByName(nameOfType(type)), type);
+  for (const type of Object.values(bsonTypes))
+    assert.equal(bsonTypeByName(typeNameOfCode(type)), type);
   assert.equal(bsonTypeByName("int64"), undefined);
-  assert.equal(nameOfType(99), "unknown");
+  assert.equal(typeNameOfCode(99), "unknown");
 });
 
 test("toBsonDouble() keeps whole numbers doubles", () => {

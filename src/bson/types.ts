@@ -266,12 +266,12 @@ const typeNames: ReadonlyMap<number, string> = new Map([
 ]);
 
 /** Returns MongoDB's name for the value's type, or "missing" for undefined. */
-export function typeName(value: BsonValue | undefined): string {
-  return value === undefined ? "missing" : nameOfType(bsonTypeOf(value));
+export function typeNameOfValue(value: BsonValue | undefined): string {
+  return value === undefined ? "missing" : typeNameOfCode(bsonTypeOf(value));
 }
 
 /** Returns MongoDB's name for a type code. */
-export function nameOfType(type: number): string {
+export function typeNameOfCode(type: number): string {
   return typeNames.get(type) ?? "unknown";
 }
 
@@ -282,10 +282,10 @@ export function bsonTypeByName(name: string): number | undefined {
 }
 
 /** A plain object of BSON values by field name, which documentOf() converts to a document. */
-export type NamedValues = Readonly<Record<string, BsonValue | undefined>>;
+export type BsonFieldValues = Readonly<Record<string, BsonValue | undefined>>;
 
 /** Builds a document from an object, omitting undefined fields. */
-export function documentOf(fields: NamedValues): BsonDocument {
+export function documentOf(fields: BsonFieldValues): BsonDocument {
   const document = new Map<string, BsonValue>();
   for (const [name, value] of Object.entries(fields)) {
     if (value !== undefined) document.set(name, value);

@@ -18,11 +18,11 @@ import {
 import { checkedMembers } from "../engine/library/checked-database.ts";
 import type { CloseOptions, CoreNamespace, Database } from "../engine/library/database-api.ts";
 import type { BucketApi } from "../engine/documents/library/bucket-api.ts";
-import { bucketApi } from "../engine/documents/library/bucket.ts";
+import { createBucketApi } from "../engine/documents/library/bucket.ts";
 import { MachineClock } from "../engine/library/database-clock.ts";
 import type { EventsApi, SubscribeOptions } from "../engine/events/events-api.ts";
 import { Worker } from "../engine/events/worker.ts";
-import { seriesApi } from "../engine/series/statements/series-api.ts";
+import { createSeriesApi } from "../engine/series/statements/series-api.ts";
 import { withJobs } from "../jobs/with-jobs.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -211,7 +211,7 @@ export async function connect(
   const watches: OpenWatches = new Set();
   const bucketsOver = (name: string) => {
     const source = new RemoteDocuments(calls, name, watches);
-    return <T extends object>(bucket: string): BucketApi<T> => bucketApi<T>(source, bucket);
+    return <T extends object>(bucket: string): BucketApi<T> => createBucketApi<T>(source, bucket);
   };
   const namespace = (name: string): CoreNamespace => ({
     ...remoteNamespace(calls, name, remoteWaits(calls, clock)),
@@ -239,7 +239,7 @@ export async function connect(
     namespace,
     bucket: bucketsOver(homeNamespace),
     zmap: (name = homeNamespace) => remoteNamespace(calls, name).zmap,
-    series: (name) => seriesApi(remoteSeries(calls), name),
+    series: (name) => createSeriesApi(remoteSeries(calls), name),
     close,
     [Symbol.asyncDispose]: close,
   });

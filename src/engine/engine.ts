@@ -47,7 +47,7 @@ import type { Scripts } from "./scripts/scripts.ts";
 import type { Session } from "./sessions/session.ts";
 import type { QueryService } from "./series/statements/query-service.ts";
 import { localSeriesSource } from "./series/statements/local-series.ts";
-import { seriesApi } from "./series/statements/series-api.ts";
+import { createSeriesApi } from "./series/statements/series-api.ts";
 import type { SeriesApi } from "./series/statements/series-api.ts";
 import type { SeriesTasks } from "./series/standing/series-tasks.ts";
 import type { SeriesModels } from "./series/state/series-models.ts";
@@ -306,7 +306,10 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   series(database: string): SeriesApi {
     this.#transactor.checkOutside();
     const { seriesWrites: writes, queries, seriesWork } = this;
-    return seriesApi(localSeriesSource({ writes, queries, streams: seriesWork.streams }), database);
+    return createSeriesApi(
+      localSeriesSource({ writes, queries, streams: seriesWork.streams }),
+      database,
+    );
   }
 
   /** Writes the deduplication index and flushes the memtable, so that the next start is fast. */

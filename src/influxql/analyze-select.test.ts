@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { MemorySelectData } from "../../test/support/influxql/memory-data.ts";
 import { testSelectContext } from "../../test/support/influxql/select-testing.ts";
 import { parseQuery } from "./parse.ts";
-import { listGroups, findAffectedWindows } from "./analyze-select.ts";
+import { listResultGroups, findAffectedWindows } from "./analyze-select.ts";
 
 test("findAffectedWindows() extends exactly to the neighboring values that functions compare", async () => {
   const data = new MemorySelectData();
@@ -22,7 +22,7 @@ test("findAffectedWindows() extends exactly to the neighboring values that funct
   for (const [text, [start, end]] of Object.entries(cases)) {
     const [select] = parseQuery(`SELECT ${text}`);
     assert.ok(select?.kind === "select");
-    const groups = await listGroups(select, context);
+    const groups = await listResultGroups(select, context);
     const reach = await findAffectedWindows(select, context, {
       span: { start: 30n, end: 40n },
       groups,

@@ -4,7 +4,7 @@
  */
 import type { SelectStatement } from "./ast.ts";
 import { MemoryScope } from "./memory-account.ts";
-import type { NamedGroup, SelectContext } from "./result.ts";
+import type { GroupNameAndTags, SelectContext } from "./result.ts";
 import type { Tags } from "./select-data.ts";
 import { compileSelectInContext } from "./select/compile/compile.ts";
 import type { TimeWindow } from "./select/compile/windows.ts";
@@ -12,7 +12,7 @@ import { Pacer } from "./select/plan/pacer.ts";
 import { tagValue } from "./select/plan/points.ts";
 import { prepareSelect } from "./select/run/prepare-select.ts";
 import type { SelectRun } from "./select/run/run-select.ts";
-import { enclosingSpan } from "./select/run/timeline.ts";
+import { enclosingWindow } from "./select/run/timeline.ts";
 
 /** The windows that a change of points affects in each group of a SELECT. */
 export interface AffectedWindows {
@@ -25,10 +25,10 @@ export interface AffectedWindows {
 }
 
 /** Returns the groups that the sources' series form, whether or not they have points. */
-export function listGroups(
+export function listResultGroups(
   statement: SelectStatement,
   context: SelectContext,
-): Promise<NamedGroup[]> {
+): Promise<GroupNameAndTags[]> {
   return survey(statement, context, async ({ outermost, pacer }) => {
     const groups = await pacer.run(outermost.planGroups());
     return Array.from(groups, ({ name, tags }) => ({ name, tags }));
@@ -42,7 +42,7 @@ export function listGroups(
 export function findAffectedWindows(
   statement: SelectStatement,
   context: SelectContext,
-  changed: { readonly span: TimeWindow; readonly groups: readonly NamedGroup[] },
+  changed: { readonly span: TimeWindow; readonly groups: readonly GroupNameAndTags[] },
 ): Promise<AffectedWindows> {
   return survey(statement, context, async ({ outermost, runs, pacer }) => {
     const { dimensions } = outermost.plan;
@@ -61,7 +61,7 @@ export function findAffectedWindows(
         if (span === undefined) continue;
         wider.set(
           key,
-          enclosingSpan(wider.get(key) ?? span, await run.affectedWindows(group, span)),
+          enclosingWindow(wider.get(key) ?? span, await run.affectedWindows(group, span)),
         );
       }
       spans = wider;

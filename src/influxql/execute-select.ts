@@ -10,8 +10,8 @@ import { compileSelectInContext } from "./select/compile/compile.ts";
 import type { ResultGroup } from "./select/plan/groups.ts";
 import { Pacer } from "./select/plan/pacer.ts";
 import { prepareSelect } from "./select/run/prepare-select.ts";
-import type { RunSettings, SelectRun } from "./select/run/run-select.ts";
-import { pointCounter } from "./select/run/run-select.ts";
+import type { SelectRunSettings, SelectRun } from "./select/run/run-select.ts";
+import { createPointLimitCounter } from "./select/run/run-select.ts";
 
 /**
  * Yields the result in chunks, series by series. Errors match InfluxDB 1.x, and those that 1.x
@@ -25,10 +25,10 @@ export async function* executeSelect(
   const warnings = new Set<string>();
   const memory = new MemoryScope(given.memory);
   const context = { ...given, memory, warn: (message: string) => warnings.add(message) };
-  const settings: RunSettings = {
+  const settings: SelectRunSettings = {
     context,
     pacer: new Pacer(context),
-    countPoints: pointCounter(context.limits.pointsMax),
+    countPoints: createPointLimitCounter(context.limits.pointsMax),
   };
   const { seamless, limits } = context;
   const wanted = seamless && { from: seamless.from, to: seamless.to - 1n, isAscending: true };

@@ -68,7 +68,7 @@ function parseSortField(cursor: TokenCursor): SortField {
 }
 
 /** Parses an optional clause such as LIMIT n. Returns 0 if it is absent. */
-export function parseCount(cursor: TokenCursor, keyword: Keyword): number {
+export function parseCountClause(cursor: TokenCursor, keyword: Keyword): number {
   if (!cursor.accept(keyword)) return 0;
   const token = cursor.next();
   if (token.kind !== "INTEGER") throw cursor.unexpected(token, "integer");

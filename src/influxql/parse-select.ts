@@ -4,7 +4,7 @@ import type { Expression, Field, Fill, SelectStatement, IntoTarget } from "./ast
 import {
   acceptComma,
   parseCondition,
-  parseCount,
+  parseCountClause,
   parseDimensions,
   parseOrderBy,
 } from "./parse-clauses.ts";
@@ -18,7 +18,7 @@ import {
 } from "./parse-expression.ts";
 import { parseSources } from "./parse-source.ts";
 import { printExpression } from "./print-expression.ts";
-import { fieldName } from "./select/compile/column-names.ts";
+import { selectedColumnName } from "./select/compile/column-names.ts";
 import { isContextualKeyword } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
 import { anyExpression } from "./walk.ts";
@@ -55,10 +55,10 @@ export function parseSelect(cursor: TokenCursor, isTargetRequired = false): Sele
     having,
     fill,
     orderBy,
-    limit: parseCount(cursor, "LIMIT"),
-    offset: parseCount(cursor, "OFFSET"),
-    slimit: parseCount(cursor, "SLIMIT"),
-    soffset: parseCount(cursor, "SOFFSET"),
+    limit: parseCountClause(cursor, "LIMIT"),
+    offset: parseCountClause(cursor, "OFFSET"),
+    slimit: parseCountClause(cursor, "SLIMIT"),
+    soffset: parseCountClause(cursor, "SOFFSET"),
     timeZone: parseTimeZone(cursor),
   };
 }
@@ -76,7 +76,7 @@ function mayOrderBy(
   if (name.toLowerCase() === "time") return true;
   const isMany = ({ kind }: Expression): boolean => kind === "wildcard" || kind === "regex";
   const isColumn = fields.some(
-    (field) => fieldName(field) === name || anyExpression(field.expression, isMany),
+    (field) => selectedColumnName(field) === name || anyExpression(field.expression, isMany),
   );
   const isTag = dimensions.some(
     (part) => isMany(part) || (part.kind === "reference" && part.name === name),

@@ -2,7 +2,7 @@
 import type { Expression, Measurement, ShowClauses, ShowStatement, SortField } from "./ast.ts";
 import {
   parseCondition,
-  parseCount,
+  parseCountClause,
   parseDimensions,
   parseOnDatabase,
   parseOrderBy,
@@ -105,8 +105,8 @@ function parseShowTail(cursor: TokenCursor): Omit<ShowClauses, "database" | "sou
   return {
     condition: parseCondition(cursor),
     orderBy: parseTimeOrder(cursor),
-    limit: parseCount(cursor, "LIMIT"),
-    offset: parseCount(cursor, "OFFSET"),
+    limit: parseCountClause(cursor, "LIMIT"),
+    offset: parseCountClause(cursor, "OFFSET"),
   };
 }
 
@@ -149,8 +149,8 @@ function parseShowTagKeys(cursor: TokenCursor): ShowStatement {
   const sources = parseFrom(cursor);
   const filter = cursor.peek().kind === "WITH" ? parseTagKeyFilter(cursor) : undefined;
   const tail = parseShowTail(cursor);
-  const slimit = parseCount(cursor, "SLIMIT");
-  const soffset = parseCount(cursor, "SOFFSET");
+  const slimit = parseCountClause(cursor, "SLIMIT");
+  const soffset = parseCountClause(cursor, "SOFFSET");
   return { kind: "show tag keys", database, sources, filter, ...tail, slimit, soffset };
 }
 
@@ -177,8 +177,8 @@ function parseShowField(cursor: TokenCursor): ShowStatement {
     sources: parseFrom(cursor),
     condition: undefined,
     orderBy: parseTimeOrder(cursor),
-    limit: parseCount(cursor, "LIMIT"),
-    offset: parseCount(cursor, "OFFSET"),
+    limit: parseCountClause(cursor, "LIMIT"),
+    offset: parseCountClause(cursor, "OFFSET"),
   };
 }
 
@@ -213,7 +213,7 @@ function parseCardinalityParts(
     condition,
     dimensions,
     orderBy: [],
-    limit: parseCount(cursor, "LIMIT"),
-    offset: parseCount(cursor, "OFFSET"),
+    limit: parseCountClause(cursor, "LIMIT"),
+    offset: parseCountClause(cursor, "OFFSET"),
   };
 }

@@ -16,11 +16,11 @@ export interface PointShards {
   /** Reads one page of points for each requested series. */
   scan(shard: number, request: ScanRequest): Promise<readonly SeriesPage[]>;
   /** Computes a partial aggregate for each requested group. */
-  fold(shard: number, request: FoldRequest): Promise<readonly PartialResult[]>;
+  fold(shard: number, request: PartialAggregateRequest): Promise<readonly PartialAggregate[]>;
 }
 
 /** How a SELECT reads the series of a measurement. */
-export interface SeriesSource {
+export interface MeasurementReadSpec {
   readonly policyId: number;
   readonly measurementId: number;
   readonly fields: readonly FieldInfo[];
@@ -39,7 +39,7 @@ export interface SeriesSource {
 export type RequestedSeries = readonly [source: number, id: number, tags?: Tags];
 
 export interface ScanRequest {
-  readonly sources: readonly SeriesSource[];
+  readonly sources: readonly MeasurementReadSpec[];
   readonly series: readonly RequestedSeries[];
   readonly bounds: TimeBounds;
   /** The maximum number of points to return per series. */
@@ -80,8 +80,8 @@ export interface PushedDownCall {
   readonly tagSlots: readonly number[] | undefined;
 }
 
-export interface FoldRequest {
-  readonly sources: readonly SeriesSource[];
+export interface PartialAggregateRequest {
+  readonly sources: readonly MeasurementReadSpec[];
   readonly groups: readonly (readonly RequestedSeries[])[];
   readonly buckets: TimeBucketOptions;
   readonly calls: readonly PushedDownCall[];
@@ -92,7 +92,7 @@ export interface FoldRequest {
 /** The serialized states of accumulators, concatenated. */
 export type AccumulatorState = (number | bigint | string | boolean | undefined)[];
 
-export interface PartialResult extends ReadCount {
+export interface PartialAggregate extends ReadCount {
   /**
    * The start times of the result's windows, or undefined if it has every window of the query's
    * time range.

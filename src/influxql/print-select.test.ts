@@ -1,7 +1,7 @@
 /** Tests the printing of the paths and clauses of SELECT. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { printCount, printMeasurement, printTarget } from "./print-select.ts";
+import { printCountClause, printMeasurement, printTarget } from "./print-select.ts";
 
 const base = { database: "", policy: "", name: "m" } as const;
 
@@ -18,6 +18,6 @@ test("printTarget() writes the :MEASUREMENT placeholder", () => {
   assert.equal(printTarget({ ...base, policy: "p", name: "", isSameName: true }), "p.:MEASUREMENT");
 });
 
-test("printCount() omits a count of 0", () => {
-  assert.deepEqual([printCount("LIMIT", 0), printCount("LIMIT", 3)], ["", " LIMIT 3"]);
+test("printCountClause() omits a count of 0", () => {
+  assert.deepEqual([printCountClause("LIMIT", 0), printCountClause("LIMIT", 3)], ["", " LIMIT 3"]);
 });

@@ -29,10 +29,10 @@ export function printSelect(select: SelectStatement): string {
     fill === undefined ? "" : printFill(fill),
     select.having === undefined ? "" : ` HAVING ${printExpression(select.having)}`,
     printOrderBy(select.orderBy),
-    printCount("LIMIT", select.limit),
-    printCount("OFFSET", select.offset),
-    printCount("SLIMIT", select.slimit),
-    printCount("SOFFSET", select.soffset),
+    printCountClause("LIMIT", select.limit),
+    printCountClause("OFFSET", select.offset),
+    printCountClause("SLIMIT", select.slimit),
+    printCountClause("SOFFSET", select.soffset),
     timeZone === undefined ? "" : ` TZ(${quoteString(timeZone)})`,
   ].join("");
 }
@@ -119,6 +119,6 @@ export function printOrderBy(fields: readonly SortField[]): string {
   return ` ORDER BY ${sorted.join(", ")}`;
 }
 
-export function printCount(keyword: string, count: number): string {
+export function printCountClause(keyword: string, count: number): string {
   return count > 0 ? ` ${keyword} ${count}` : "";
 }

@@ -20,7 +20,7 @@ import { formatDuration } from "./duration.ts";
 import { printExpression } from "./print-expression.ts";
 import {
   printCondition,
-  printCount,
+  printCountClause,
   printDimensions,
   printMeasurement,
   printOrderBy,
@@ -143,7 +143,7 @@ function printShow(statement: ShowStatement): string {
       return printShowParts(statement, "").replace("KEYS", statement.isByTime ? "TYPES" : "KEYS");
     case "show tag keys": {
       const { slimit, soffset } = statement;
-      const counts = printCount("SLIMIT", slimit) + printCount("SOFFSET", soffset);
+      const counts = printCountClause("SLIMIT", slimit) + printCountClause("SOFFSET", soffset);
       return printShowParts(statement, printFilter(statement.filter)) + counts;
     }
     case "show tag values":
@@ -163,7 +163,7 @@ function printShowParts(statement: ShowClauses & { kind: string }, filter: strin
 
 function printTail(parts: ShowClauses): string {
   const { condition, orderBy, limit, offset } = parts;
-  const counts = printCount("LIMIT", limit) + printCount("OFFSET", offset);
+  const counts = printCountClause("LIMIT", limit) + printCountClause("OFFSET", offset);
   return printCondition(condition) + printOrderBy(orderBy) + counts;
 }
 
@@ -183,8 +183,8 @@ function printCardinality(statement: Extract<ShowStatement, { kind: "show cardin
     printFilter(filter),
     printCondition(condition),
     printDimensions(dimensions),
-    printCount("LIMIT", statement.limit),
-    printCount("OFFSET", statement.offset),
+    printCountClause("LIMIT", statement.limit),
+    printCountClause("OFFSET", statement.offset),
   ].join("");
 }
 

@@ -27,10 +27,10 @@ export interface SeriesChunk {
 }
 
 /** A series of a result, without its rows. */
-export type NamedGroup = Pick<SeriesChunk, "name" | "tags">;
+export type GroupNameAndTags = Pick<SeriesChunk, "name" | "tags">;
 
 /** A time span to compute so that its rows match those of a query over all time (see seams.ts). */
-export interface SeamlessSpan {
+export interface IncrementalTimeSpan {
   /** The bounds of the span, which must be window boundaries. `to` is exclusive. */
   readonly from: bigint;
   readonly to: bigint;
@@ -69,12 +69,12 @@ export interface SelectContext {
   /** Lets tests override the total number of values that are buffered when reading in pages. */
   readonly pagedValues?: number;
   /** Selects the groups to compute. If omitted, all groups are computed. */
-  readonly wants?: ((group: NamedGroup) => boolean) | undefined;
+  readonly wants?: ((group: GroupNameAndTags) => boolean) | undefined;
   /**
    * The time span that a GROUP BY time query computes, reading neighboring windows as needed (see
    * seams.ts). If omitted, its condition sets the range.
    */
-  readonly seamless?: SeamlessSpan | undefined;
+  readonly seamless?: IncrementalTimeSpan | undefined;
   /** Cancels the query, which then fails with the signal's reason. */
   readonly signal: CancelSignal;
   /** Yields to the event loop so that other work can run. */

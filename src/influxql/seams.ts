@@ -12,7 +12,7 @@ import { DAY_NS, HOUR_NS_BIG } from "../models/series/catalog/series-time.ts";
 import type { Call, SelectStatement, Source } from "./ast.ts";
 import { lookbackOf } from "./functions/function-lookback.ts";
 import { maxWindowLengthNs } from "./select/compile/windows.ts";
-import type { TimeInterval } from "./select/compile/windows.ts";
+import type { GroupByInterval } from "./select/compile/windows.ts";
 import { anyExpression } from "./walk.ts";
 
 const MINUTE_NS = HOUR_NS_BIG / 60n;
@@ -61,7 +61,7 @@ export function windowDependenciesOf(select: SelectStatement): WindowDependencie
  * Returns the longest gap between points, in nanoseconds, across which a function such as
  * difference() still uses the neighboring value.
  */
-export function maxBridgedGapNs(interval: TimeInterval): bigint {
+export function maxBridgedGapNs(interval: GroupByInterval): bigint {
   const windows = GAP_WINDOWS * maxWindowLengthNs(interval);
   return windows > DAY_NS ? windows : DAY_NS;
 }
@@ -70,7 +70,7 @@ export function maxBridgedGapNs(interval: TimeInterval): bigint {
  * Returns how often functions such as cumulative_sum() restart: every hour, day or year. A window
  * belongs to the period of its start.
  */
-export function restartPeriodOf(interval: TimeInterval): TimeInterval {
+export function restartPeriodOf(interval: GroupByInterval): GroupByInterval {
   const length = maxWindowLengthNs(interval);
   const period = { ns: 0n, months: 0, offsetNs: 0n, zone: interval.zone };
   if (length >= DAY_NS) return { ...period, months: 12 };

@@ -4,7 +4,7 @@ import type { Measurement, SelectStatement } from "./ast.ts";
 const wildcard = { kind: "wildcard", type: undefined } as const;
 
 /** Builds the statement SELECT * FROM sources GROUP BY *. */
-export function selectAll(sources: SelectStatement["sources"]): SelectStatement {
+export function buildSelectAll(sources: SelectStatement["sources"]): SelectStatement {
   return {
     kind: "select",
     fields: [{ expression: wildcard, alias: "" }],

@@ -12,7 +12,10 @@ import { hasAccentedLetters } from "./collation-contractions.ts";
 
 const beyondLatin = /[\u02b0-\uffff]/;
 
-export function consistentCompare(locale: string, options: Intl.CollatorOptions): StringComparator {
+export function createTransitiveComparator(
+  locale: string,
+  options: Intl.CollatorOptions,
+): StringComparator {
   const collator = new Intl.Collator(locale, options);
   const { compare } = collator;
   const thorough: StringComparator = (a, b) =>

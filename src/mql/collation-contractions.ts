@@ -12,7 +12,11 @@ export const CONTRACTION_LENGTH_MAX = 8;
  * Returns whether two strings collate differently when they are adjacent than when they are
  * separated.
  */
-export function formContraction(first: string, second: string, compare: StringComparator): boolean {
+export function isContractionPair(
+  first: string,
+  second: string,
+  compare: StringComparator,
+): boolean {
   return compare(first + second, first + IGNORABLE_SEPARATOR + second) !== 0;
 }
 

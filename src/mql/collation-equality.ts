@@ -13,20 +13,20 @@ import { compareUtf8 } from "../bson/compare.ts";
 import type { StringComparator } from "../bson/compare.ts";
 import { CollationAlphabet } from "./collation-alphabet.ts";
 import { localeContractions } from "./collation-contractions.ts";
-import { TextFolder } from "./collation-fold.ts";
+import { CollationFolder } from "./collation-fold.ts";
 import {
   checkCollationLimit,
   checkCombiningMarks,
   COMPARED_LENGTH_MAX,
   FOLDED_LENGTH_MAX,
-  lengthLimitedCompare,
+  createLengthLimitedComparator,
 } from "./collation-limits.ts";
 import { collatorOf, withoutSpace } from "./collation-order.ts";
 import type { CollationLevel, Sensitivity } from "./collation-order.ts";
 import { transformInPieces, foldInPieces, FOLD_PIECE_LENGTH } from "./collation-pieces.ts";
-import { CollationSpeller } from "./collation-speller.ts";
+import { CollationUnitSplitter } from "./collation-speller.ts";
 import type { Collation } from "./collation.ts";
-import { shouldPause } from "./pauses.ts";
+import { shouldYieldToEventLoop } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
 
 type Fold = (text: string) => string;
@@ -37,7 +37,7 @@ export function createCompareAndFold(
   strength: number,
 ): Equality {
   if (strength > 4) return identicalEquality(levels);
-  const compare = lengthLimitedCompare(levels);
+  const compare = createLengthLimitedComparator(levels);
   const folders = levels.map(folderOf);
   const folds = foldsOf(levels, folders);
   const foldAll = foldOf(folds);
@@ -104,7 +104,7 @@ function compareTextOf(atOnce: CountedCompare, inSteps: CompareInSteps): StringC
   return Object.assign(atOnce, { unlessLong, inSteps, forParts });
 }
 
-/** Works like compareLevels(), but yields to the event loop between collator calls. */
+/** Works like createMultiLevelComparator(), but yields to the event loop between collator calls. */
 function levelsInSteps(levels: readonly CollationLevel[]): CompareInSteps {
   const collators = levels.map((level) => [level, collatorOf(level)] as const);
   return function* (a, b) {
@@ -115,7 +115,7 @@ function levelsInSteps(levels: readonly CollationLevel[]): CompareInSteps {
       // accent at the beginning.
       const order = compare(yield* visibleText(a, level), yield* visibleText(b, level));
       countWork(Math.min(a.length, b.length) >> 4);
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
       if (order !== 0) return order;
     }
     return 0;
@@ -141,7 +141,7 @@ const fromAccents = /[\u0300-\uffff]/;
  * always detect this.
  */
 function identicalEquality(levels: readonly CollationLevel[]): Equality {
-  const compare = lengthLimitedCompare(levels);
+  const compare = createLengthLimitedComparator(levels);
   const compareLong = levelsInSteps(levels);
   const foldText: Fold = (text) => {
     countWork(text.length >> 2);
@@ -181,7 +181,7 @@ function arePlain(a: string, b: string): boolean {
   return !fromAccents.test(a) && !fromAccents.test(b);
 }
 
-function foldsOf(levels: readonly CollationLevel[], folders: readonly TextFolder[]): Fold[] {
+function foldsOf(levels: readonly CollationLevel[], folders: readonly CollationFolder[]): Fold[] {
   return folders.map((folder, at): Fold => {
     if (levels[at]?.hidesSpace === true) return (text) => folder.fold(withoutSpace(text));
     return (text) => folder.fold(text);
@@ -236,7 +236,7 @@ const coarser: Readonly<Record<Sensitivity, Sensitivity | undefined>> = {
   variant: "accent",
 };
 
-function folderOf(level: CollationLevel): TextFolder {
+function folderOf(level: CollationLevel): CollationFolder {
   // Use plain French for all French locales. The search for collation units needs accents to be
   // compared from left to right, unlike in Canadian French, and the direction does not affect
   // equality.
@@ -247,9 +247,9 @@ function folderOf(level: CollationLevel): TextFolder {
   const { sensitivity, numeric = false, ignorePunctuation } = level.options;
   const name = JSON.stringify([locale, numeric, ignorePunctuation]);
   const alphabet = (): CollationAlphabet => alphabetOf(name, compareBy);
-  const spellerOf = (own: Sensitivity): CollationSpeller => {
+  const spellerOf = (own: Sensitivity): CollationUnitSplitter => {
     const next = coarser[own];
-    return new CollationSpeller({
+    return new CollationUnitSplitter({
       compare: compareBy(own),
       coarser: next && spellerOf(next),
       alphabet,
@@ -257,7 +257,12 @@ function folderOf(level: CollationLevel): TextFolder {
   };
   const speller = spellerOf(sensitivity);
   const compareBase = compareBy("base");
-  return new TextFolder({ compare: collatorOf(level), compareBase, speller, hasNumbers: numeric });
+  return new CollationFolder({
+    compare: collatorOf(level),
+    compareBase,
+    speller,
+    hasNumbers: numeric,
+  });
 }
 
 /** The maximum number of cached alphabets. Each takes 2 MB, and a tenth of a second to build. */

@@ -17,8 +17,8 @@
  */
 import type { StringComparator } from "../bson/compare.ts";
 import { IGNORABLE_SEPARATOR } from "./collation-characters.ts";
-import { formContraction, CONTRACTION_LENGTH_MAX } from "./collation-contractions.ts";
-import type { CollationSpeller } from "./collation-speller.ts";
+import { isContractionPair, CONTRACTION_LENGTH_MAX } from "./collation-contractions.ts";
+import type { CollationUnitSplitter } from "./collation-speller.ts";
 import { codeUnitsOf, TextBuilder } from "./text-builder.ts";
 
 /**
@@ -31,7 +31,7 @@ export interface FoldOptions {
   readonly compare: StringComparator;
   /** Compares by base letters alone. */
   readonly compareBase: StringComparator;
-  readonly speller: CollationSpeller;
+  readonly speller: CollationUnitSplitter;
   /** Whether runs of digits are compared as numbers. */
   readonly hasNumbers: boolean;
 }
@@ -74,7 +74,7 @@ const ahead = new RegExp(`[^]{1,${CONTRACTION_LENGTH_MAX}}\\p{M}{0,30}`, "uy");
 
 const builders = { folded: new TextBuilder(), spelled: new TextBuilder() };
 
-export class TextFolder {
+export class CollationFolder {
   readonly #options: FoldOptions;
   /**
    * The folded form of each ASCII character, or undefined if the locale has contractions of ASCII
@@ -208,7 +208,7 @@ export class TextFolder {
       at += length;
       const own = text.slice(start, at);
       if (own.length > CLUSTER_LENGTH_MAX || contractions.size > CONTRACTIONS_MAX) return undefined;
-      if (formContraction(own, matchAt(ahead, text, at) ?? "", this.#options.compare)) continue;
+      if (isContractionPair(own, matchAt(ahead, text, at) ?? "", this.#options.compare)) continue;
       start = at;
       if (this.#options.hasNumbers && number.test(own)) {
         clusters.push(this.#number(own));
@@ -239,7 +239,7 @@ export class TextFolder {
     if (longer === undefined) {
       this.#reserveCacheEntry();
       const character = String.fromCodePoint(code);
-      const isJoined = formContraction(cluster.text, character, this.#options.compare);
+      const isJoined = isContractionPair(cluster.text, character, this.#options.compare);
       longer = isJoined ? this.#cluster(cluster.text + character) : null;
       cluster.longer ??= new Map();
       cluster.longer.set(code, longer);

@@ -3,7 +3,7 @@
  * to index keys, because a stored document must always have its keys.
  */
 import type { StringComparator } from "../bson/compare.ts";
-import { compareLevels } from "./collation-order.ts";
+import { createMultiLevelComparator } from "./collation-order.ts";
 import type { CollationLevel } from "./collation-order.ts";
 import { mqlError } from "./mql-error.ts";
 
@@ -30,9 +30,11 @@ export function checkCollationLimit(count: number, max: number, what: string): v
   throw mqlError("ExceededMemoryLimit", text, { kind: "TOO_LARGE" });
 }
 
-/** Works like compareLevels(), but throws instead of reading all of a very long string. */
-export function lengthLimitedCompare(levels: readonly CollationLevel[]): StringComparator {
-  const compare = compareLevels(levels);
+/**
+ * Works like createMultiLevelComparator(), but throws instead of reading all of a very long string.
+ */
+export function createLengthLimitedComparator(levels: readonly CollationLevel[]): StringComparator {
+  const compare = createMultiLevelComparator(levels);
   const hidesSpace = levels.some((level) => level.hidesSpace);
   const max = COMPARED_LENGTH_MAX;
   /**

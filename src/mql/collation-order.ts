@@ -5,7 +5,7 @@
  */
 import type { StringComparator } from "../bson/compare.ts";
 import { compareUtf8 } from "../bson/compare.ts";
-import { consistentCompare } from "./collation-collator.ts";
+import { createTransitiveComparator } from "./collation-collator.ts";
 
 /** The options of a collation, with defaults filled in. */
 export interface CollationOptions {
@@ -71,7 +71,7 @@ const BACKWARDS = "fr-CA";
  * them first.
  */
 export function collatorOf({ locale, options }: CollationLevel): StringComparator {
-  return consistentCompare(locale, options);
+  return createTransitiveComparator(locale, options);
 }
 
 /** Removes whitespace and any combining marks attached to it. */
@@ -80,7 +80,7 @@ export function withoutSpace(text: string): string {
 }
 
 /** Returns a comparison function that is decided by the first level at which two strings differ. */
-export function compareLevels(levels: readonly CollationLevel[]): StringComparator {
+export function createMultiLevelComparator(levels: readonly CollationLevel[]): StringComparator {
   const [level, ...others] = levels;
   if (level === undefined) return compareUtf8;
   const compare = collatorOf(level);
@@ -88,6 +88,6 @@ export function compareLevels(levels: readonly CollationLevel[]): StringComparat
     ? (a, b) => compare(withoutSpace(a), withoutSpace(b))
     : compare;
   if (others.length === 0) return first;
-  const rest = compareLevels(others);
+  const rest = createMultiLevelComparator(others);
   return (a, b) => first(a, b) || rest(a, b);
 }

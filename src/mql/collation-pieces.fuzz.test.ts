@@ -6,7 +6,7 @@ import { must } from "../base/assert.ts";
 import { withoutSpace } from "./collation-order.ts";
 import { transformInPieces, foldInPieces } from "./collation-pieces.ts";
 import { makeCollation } from "./make-collation.ts";
-import { runOrAbandon } from "./pauses.ts";
+import { runWithinWorkBudget } from "./pauses.ts";
 
 const parts = [..."aAchdzséßåи017 ,-'かーゝเก한中😀𐐀", "\u0301", "\u0306", "aaa", "c'h", "dzs"];
 const texts = fc.string({ unit: fc.constantFrom(...parts), maxLength: 60, size: "max" });
@@ -20,7 +20,7 @@ test("foldInPieces() returns the same result as folding the whole string", () =>
   ]) {
     const { foldText } = must(makeCollation(documentOf(spec)));
     const isSame = (text: string, length: number): void => {
-      assert.equal(runOrAbandon(foldInPieces(text, foldText, length)), foldText(text));
+      assert.equal(runWithinWorkBudget(foldInPieces(text, foldText, length)), foldText(text));
     };
     fc.assert(fc.property(texts, fc.integer({ min: 2, max: 9 }), isSame), { numRuns: 300 });
   }
@@ -29,21 +29,21 @@ test("foldInPieces() returns the same result as folding the whole string", () =>
 test("foldInSteps() joins the levels of a collation as foldText() does", () => {
   const collation = must(makeCollation(documentOf({ locale: "en", caseLevel: true })));
   const text = "Crème brûlée, ".repeat(2_000);
-  assert.ok(runOrAbandon(must(collation.foldInSteps)(text)) === collation.foldText(text));
+  assert.ok(runWithinWorkBudget(must(collation.foldInSteps)(text)) === collation.foldText(text));
 });
 
 test("foldInSteps() keeps a number together across hidden spaces", () => {
   const spec = { locale: "en", numericOrdering: true, alternate: "shifted", maxVariable: "space" };
   const collation = must(makeCollation(documentOf(spec)));
   const text = `1${" ".repeat(20_000)}2`;
-  assert.equal(runOrAbandon(must(collation.foldInSteps)(text)), collation.foldText(text));
+  assert.equal(runWithinWorkBudget(must(collation.foldInSteps)(text)), collation.foldText(text));
 });
 
 test("transformInPieces() returns the same result as transforming the whole string", () => {
   const unit = fc.constantFrom(..."a é한😀", "\u0301", "\u0323", "\u0f73", "\u{1d165}");
   for (const change of [withoutSpace, (text: string) => text.normalize("NFD")]) {
     const isSame = (text: string, length: number): void => {
-      assert.equal(runOrAbandon(transformInPieces(text, change, length)), change(text));
+      assert.equal(runWithinWorkBudget(transformInPieces(text, change, length)), change(text));
     };
     fc.assert(fc.property(fc.string({ unit }), fc.integer({ min: 2, max: 5 }), isSame));
   }

@@ -5,7 +5,7 @@
  */
 import { countWork } from "../base/work-meter.ts";
 import { checkCollationLimit, FOLDED_LENGTH_MAX } from "./collation-limits.ts";
-import { shouldPause } from "./pauses.ts";
+import { shouldYieldToEventLoop } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
 
 type Fold = (text: string) => string;
@@ -41,7 +41,7 @@ export function* foldInPieces(
 ): Pausable<string> {
   const pieces: string[] = [];
   for (let start = 0, end = 0; start < text.length;) {
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
     independent.lastIndex = end + length;
     end = independent.exec(text)?.index ?? text.length;
     checkUncut(end - start);
@@ -76,7 +76,7 @@ export function* transformInPieces(
 ): Pausable<string> {
   const pieces: string[] = [];
   for (let start = 0, end = 0; start < text.length; start = end) {
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
     noMark.lastIndex = start + length;
     end = noMark.exec(text)?.index ?? text.length;
     countWork((end - start) >> 1);

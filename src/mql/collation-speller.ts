@@ -17,13 +17,13 @@ import { contractionsIn } from "./collation-contractions.ts";
 import { findCollationUnits } from "./collation-search.ts";
 import type { UnitCandidate } from "./collation-search.ts";
 
-export interface SpellerOptions {
+export interface UnitSplitterOptions {
   readonly compare: StringComparator;
   /**
    * The instance for the next coarser sensitivity, or undefined if `compare` considers only base
    * letters.
    */
-  readonly coarser: CollationSpeller | undefined;
+  readonly coarser: CollationUnitSplitter | undefined;
   /**
    * Returns the alphabet. It is built lazily, because building is slow and ASCII strings do not
    * need it.
@@ -43,14 +43,14 @@ const CACHE_ENTRIES_MAX = 20_000;
 const ascii = Array.from({ length: 0x80 }, (_, code) => String.fromCharCode(code));
 const ACCENT = "\u0301";
 
-export class CollationSpeller {
+export class CollationUnitSplitter {
   readonly compare: StringComparator;
-  readonly #coarser: CollationSpeller | undefined;
+  readonly #coarser: CollationUnitSplitter | undefined;
   readonly #alphabet: () => CollationAlphabet;
   readonly #spellings = new Map<string, readonly string[]>();
   readonly #variants = new Map<string, readonly string[]>();
 
-  constructor({ compare, coarser, alphabet }: SpellerOptions) {
+  constructor({ compare, coarser, alphabet }: UnitSplitterOptions) {
     this.compare = compare;
     this.#coarser = coarser;
     this.#alphabet = alphabet;
@@ -132,7 +132,7 @@ export class CollationSpeller {
    * Returns the characters that are equal to `text` at the coarser sensitivity. Characters that are
    * also equal to each other at this sensitivity are listed once.
    */
-  #variantsOf(text: string, coarser: CollationSpeller): readonly string[] {
+  #variantsOf(text: string, coarser: CollationUnitSplitter): readonly string[] {
     return cached(this.#variants, text, () => {
       const sorted = this.#alphabet()
         .equalTo(text)

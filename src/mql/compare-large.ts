@@ -9,7 +9,7 @@ import {
 import type { StringComparator } from "../bson/compare.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
 import { runInterruptibly } from "./large-values.ts";
-import { shouldPause } from "./pauses.ts";
+import { shouldYieldToEventLoop } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
 
 type Nested = BsonArray | BsonDocument;
@@ -21,7 +21,7 @@ type Nested = BsonArray | BsonDocument;
 export type ComparisonOrSteps = number | Pausable<number>;
 
 /** Works like compareInSteps(), but avoids the cost of a generator for a short comparison. */
-export function compareOrSteps(
+export function compareNowOrInSteps(
   a: BsonValue,
   b: BsonValue,
   compareText?: StringComparator,
@@ -58,7 +58,7 @@ function* compareParts(
     return yield* must(compareText?.inSteps)(stringOrSymbolText(a), stringOrSymbolText(b));
   const others = (b as Nested).entries();
   for (const part of a.entries()) {
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
     const other = others.next().value;
     if (other === undefined) return 1;
     const order =

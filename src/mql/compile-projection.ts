@@ -8,7 +8,7 @@ import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { compileExpression } from "./expression/compile-expression.ts";
 import type { Expression } from "./expression/expression.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
-import { metadataGetter } from "./meta-number.ts";
+import { createMetadataGetter } from "./meta-number.ts";
 import type { MetaContext } from "./meta-number.ts";
 import { toEncoded, topLevelValue } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
@@ -104,7 +104,7 @@ class FindProjection implements Projection {
       case "expression":
         return this.#expression(part.expression, part.noSlice);
       case "meta": {
-        const meta = metadataGetter(part.name, this.#context);
+        const meta = createMetadataGetter(part.name, this.#context);
         return this.#ofOriginal((document) => meta(document));
       }
       case "element": {

@@ -7,7 +7,7 @@ import { makeCollation } from "./make-collation.ts";
 import { topLevelValue } from "./mql-document.ts";
 import { mongoCodeOf } from "./mql-error.ts";
 import { sortDocuments } from "./sort-documents.ts";
-import { resultsWithoutPauses } from "./steps.ts";
+import { skipYieldPoints } from "./steps.ts";
 
 /** Sorts the documents and returns their ids. */
 function sorted(spec: string, documents: readonly string[], collation?: string): unknown[] {
@@ -21,7 +21,7 @@ function sorted(spec: string, documents: readonly string[], collation?: string):
     // Documents that a pipeline has decoded and changed must sort like encoded documents.
     return at % 2 === 0 ? encodeDocument(document) : document;
   });
-  const results = resultsWithoutPauses(sortDocuments(input, order, {}));
+  const results = skipYieldPoints(sortDocuments(input, order, {}));
   return Array.from(results, (document) => topLevelValue(document, "_id"));
 }
 

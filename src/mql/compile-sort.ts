@@ -11,7 +11,7 @@ import {
   LARGE_VALUE_BYTES,
   readInSteps,
 } from "./large-values.ts";
-import { isMetaName, metadataGetter } from "./meta-number.ts";
+import { isMetaName, createMetadataGetter } from "./meta-number.ts";
 import type { MetadataGetter, MetaContext } from "./meta-number.ts";
 import { toEncoded } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
@@ -198,5 +198,5 @@ function metaPart(argument: BsonDocument, context: MetaContext): Part {
   }
   if (!isMetaName(name)) throw mqlError(31138, `Illegal $meta sort: ${showField("$meta", name)}`);
   const field = { path: `$meta.${String(name)}`, isDescending: name !== "geoNearDistance" };
-  return { field, meta: metadataGetter(name, context) };
+  return { field, meta: createMetadataGetter(name, context) };
 }

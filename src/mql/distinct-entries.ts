@@ -6,7 +6,7 @@ import { countWork } from "../base/work-meter.ts";
 import type { BsonValue } from "../bson/types.ts";
 import type { Collation } from "./collation.ts";
 import { LARGE_VALUE_BYTES } from "./large-values.ts";
-import { shouldPause } from "./pauses.ts";
+import { shouldYieldToEventLoop } from "./pauses.ts";
 import { groupKeyIfSmall, groupKeyInSteps } from "./pipeline/group-key.ts";
 import type { Steps } from "./steps.ts";
 import { valuesAt, valuesAtInSteps } from "./values-at.ts";
@@ -27,12 +27,12 @@ export function* distinctEntries(
 ): Steps<DistinctEntry> {
   for (const document of documents) {
     countWork(ENTRY_WORK + ((document?.length ?? 0) >> 5));
-    if (document === undefined || shouldPause()) yield undefined;
+    if (document === undefined || shouldYieldToEventLoop()) yield undefined;
     if (document === undefined) continue;
     const read = document.length > LARGE_VALUE_BYTES ? valuesAtInSteps : valuesAt;
     for (const value of read(document, path)) {
       countWork(ENTRY_WORK);
-      if (value === undefined || shouldPause()) yield undefined;
+      if (value === undefined || shouldYieldToEventLoop()) yield undefined;
       if (value === undefined) continue;
       const own = typeof value === "string" ? collation : undefined;
       const key = groupKeyIfSmall(value, own) ?? (yield* groupKeyInSteps(value, own));

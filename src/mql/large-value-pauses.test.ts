@@ -14,7 +14,7 @@ import { encodeDocument } from "../bson/write.ts";
 import { compareInSteps } from "./compare-large.ts";
 import { distinctEntries } from "./distinct-entries.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
-import { runOrAbandon, WORK_PER_SLICE } from "./pauses.ts";
+import { runWithinWorkBudget, WORK_UNITS_PER_SLICE } from "./pauses.ts";
 import { valuesAt } from "./values-at.ts";
 
 const numbers = Array.from({ length: LARGE_VALUE_LENGTH }, (_, at) => at);
@@ -29,8 +29,8 @@ test("compareInSteps() pauses in a common prefix, and finds the difference after
   const values = ends.map((end) => bson({ numbers, ...end }));
   for (const [at, a] of values.entries()) {
     for (const [other, b] of values.entries()) {
-      runAssertingPauses(compareInSteps(a, b), "compareInSteps", 2 * WORK_PER_SLICE);
-      assert.equal(Math.sign(runOrAbandon(compareInSteps(a, b))), Math.sign(at - other));
+      runAssertingPauses(compareInSteps(a, b), "compareInSteps", 2 * WORK_UNITS_PER_SLICE);
+      assert.equal(Math.sign(runWithinWorkBudget(compareInSteps(a, b))), Math.sign(at - other));
     }
   }
 });

@@ -11,7 +11,12 @@ import { BsonWriter } from "../bson/write.ts";
 import { toEncoded, isDecoded, toDecoded } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
-import { interruptibleLoop, finishInterruptibly, withResumeFrame, shouldPause } from "./pauses.ts";
+import {
+  interruptibleLoop,
+  finishInterruptibly,
+  withResumeFrame,
+  shouldYieldToEventLoop,
+} from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
 
 /** BSON up to this size is decoded without yielding to the event loop. */
@@ -40,7 +45,7 @@ export function* readInSteps(raw: RawValue): Pausable<BsonValue> {
     const value = isLargeRaw(elements) ? yield* readInSteps(elements) : readValue(elements);
     if (raw.type === bsonTypes.array) array.push(value);
     else document.set(elements.name, value);
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
   return raw.type === bsonTypes.array ? array : document;
 }
@@ -155,6 +160,6 @@ function* writeParts(writer: BsonWriter, parent: BsonArray | BsonDocument): Paus
       const text = `Document in a pipeline is larger than ${ENCODED_BYTES_MAX} bytes`;
       throw mqlError("BSONObjectTooLarge", text, { kind: "TOO_LARGE" });
     }
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
 }

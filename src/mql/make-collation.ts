@@ -1,7 +1,7 @@
 /**
  * Validates collation documents such as {locale: "en", strength: 2} and builds their collations.
  */
-import { Double, isNumeric, typeName } from "../bson/types.ts";
+import { Double, isNumeric, typeNameOfValue } from "../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { createCompareAndFold } from "./collation-equality.ts";
 import { collationLevels } from "./collation-order.ts";
@@ -65,10 +65,10 @@ function checkFields(spec: BsonDocument): BsonDocument {
     if (type === undefined) {
       throw mqlError(40415, `BSON field 'collation.${name}' is an unknown field.`);
     }
-    const isRight = type === "number" ? isNumeric(value) : typeName(value) === type;
+    const isRight = type === "number" ? isNumeric(value) : typeNameOfValue(value) === type;
     if (isRight) continue;
     const expected = type === "number" ? "types '[long, int, decimal, double']" : `type '${type}'`;
-    const wrong = `is the wrong type '${typeName(value)}', expected ${expected}`;
+    const wrong = `is the wrong type '${typeNameOfValue(value)}', expected ${expected}`;
     throw mqlError("TypeMismatch", `BSON field 'collation.${name}' ${wrong}`);
   }
   if (spec.has("locale")) return spec;

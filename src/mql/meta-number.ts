@@ -27,7 +27,10 @@ export function isMetaName(name: BsonValue): name is MetaName {
   return typeof name === "string" && Object.hasOwn(shownNames, name);
 }
 
-export function metadataGetter(name: BsonValue, { filter, random }: MetaContext): MetadataGetter {
+export function createMetadataGetter(
+  name: BsonValue,
+  { filter, random }: MetaContext,
+): MetadataGetter {
   if (!isMetaName(name)) {
     const shown = typeof name === "string" ? name : showValue(name);
     throw mqlError(17308, `Unsupported argument to $meta: ${shown}`);

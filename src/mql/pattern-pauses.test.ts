@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { documentOf, encodeObject } from "../../test/support/documents-fixture.ts";
 import { workMeter } from "../base/work-meter.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
-import { ATTEMPT_WORK_MAX, computeWithPauses, withPauses } from "./pauses.ts";
+import { SYNC_ATTEMPT_WORK_MAX, computeYieldingIfSlow, withYieldingEnabled } from "./pauses.ts";
 
 const bits = Array.from({ length: 20_000 }, (_, at) => ((at * at) % 8_191).toString(2)).join("");
 const long = `${"é word ".repeat(300_000)}needle`;
@@ -30,12 +30,12 @@ const cases = [
 test("a search pauses, and other searches can use its pattern meanwhile", () => {
   for (const [given, a, expected] of cases) {
     const { matches } = compileFilter(documentOf(given), { now: 0 });
-    const steps = computeWithPauses(matches, encodeObject({ a }));
+    const steps = computeYieldingIfSlow(matches, encodeObject({ a }));
     const other = encodeObject({ a: `${bits.slice(100, 400)}x aaa` });
     for (let pauses = 0; ; pauses++) {
       const before = workMeter.done;
-      const { done, value } = withPauses(undefined, () => steps.next());
-      assert.ok(workMeter.done - before < 8 * ATTEMPT_WORK_MAX, JSON.stringify(given));
+      const { done, value } = withYieldingEnabled(undefined, () => steps.next());
+      assert.ok(workMeter.done - before < 8 * SYNC_ATTEMPT_WORK_MAX, JSON.stringify(given));
       matches(other);
       if (done !== true) continue;
       assert.deepEqual([value, pauses > 1], [expected, true], JSON.stringify(given));

@@ -7,7 +7,12 @@ import { isCronosError } from "../base/errors.ts";
 import { countWorkForBytes, countWork } from "../base/work-meter.ts";
 import type { BsonRegex } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
-import { runOrAbandon, finishInterruptibly, withResumeFrame, isResumed } from "./pauses.ts";
+import {
+  runWithinWorkBudget,
+  finishInterruptibly,
+  withResumeFrame,
+  isInResumableCall,
+} from "./pauses.ts";
 import { isRegular, requiredLiteral, withoutGroups } from "./regex/analyze.ts";
 import { Backtracker } from "./regex/backtracker.ts";
 import { Dfa } from "./regex/dfa.ts";
@@ -108,7 +113,7 @@ export class CompiledRegex {
    * see pauses.ts.
    */
   occursIn(subject: RegexSubject): boolean {
-    if (!isResumed()) return runOrAbandon(this.search(subject));
+    if (!isInResumableCall()) return runWithinWorkBudget(this.search(subject));
     return withResumeFrame(() => finishInterruptibly(this.search(subject)))(undefined) === true;
   }
 

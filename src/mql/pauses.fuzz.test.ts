@@ -9,13 +9,13 @@ import type { BsonArray, BsonDocument } from "../bson/types.ts";
 import { encodeDocument } from "../bson/write.ts";
 import { makeCollation } from "./make-collation.ts";
 import { toEncoded } from "./mql-document.ts";
-import { ATTEMPT_WORK_MAX, withPauses } from "./pauses.ts";
+import { SYNC_ATTEMPT_WORK_MAX, withYieldingEnabled } from "./pauses.ts";
 import { compilePipeline } from "./pipeline/compile-pipeline.ts";
 import { InnerPipeline } from "./pipeline/inner-pipeline.ts";
 import type { QueryContext } from "./query-context.ts";
 
 /** This is about 12 ms of work, enough for an abandoned attempt and the work before it. */
-const WORK_MAX = 4 * ATTEMPT_WORK_MAX;
+const WORK_MAX = 4 * SYNC_ATTEMPT_WORK_MAX;
 const LENGTH = 6_000;
 
 const documents = Array.from({ length: 2 }, (_, id) => {
@@ -160,7 +160,7 @@ function run(stages: readonly unknown[], context: QueryContext, onPause = () => 
 test("pipelines pause after little work, and pauses change no result", () => {
   fc.assert(
     fc.property(pipelines, (stages) => {
-      const paused = withPauses(undefined, () => run(stages, testContext));
+      const paused = withYieldingEnabled(undefined, () => run(stages, testContext));
       assert.ok(paused.work <= WORK_MAX, `${paused.work} units without a pause`);
       assert.notEqual(typeof paused.results, "string", String(paused.results));
       assert.deepEqual(paused.results, run(stages, testContext).results);
@@ -199,7 +199,10 @@ test("only a few $rand and collation calls run between two pauses", () => {
   };
   for (const a of expressions) {
     const stages = [{ $limit: 1 }, { $project: { a } }];
-    assert.equal(withPauses(undefined, () => run(stages, context, onPause)).results.length, 1);
-    assert.ok(most <= ATTEMPT_WORK_MAX, `${most} calls in ${Object.keys(a)}`);
+    assert.equal(
+      withYieldingEnabled(undefined, () => run(stages, context, onPause)).results.length,
+      1,
+    );
+    assert.ok(most <= SYNC_ATTEMPT_WORK_MAX, `${most} calls in ${Object.keys(a)}`);
   }
 });

@@ -4,7 +4,7 @@ import { bson } from "../../test/support/documents-fixture.ts";
 import { workMeter } from "../base/work-meter.ts";
 import { compileExpression } from "./expression/compile-expression.ts";
 import type { MaybeValue } from "./expression/scope.ts";
-import { computeWithPauses, withPauses } from "./pauses.ts";
+import { computeYieldingIfSlow, withYieldingEnabled } from "./pauses.ts";
 import type { SharedMemoryBudget } from "./query-context.ts";
 
 function paused(
@@ -13,9 +13,9 @@ function paused(
 ): { value: MaybeValue; work: number } {
   const { evaluate } = compileExpression(bson(expression), { now: 0 });
   const start = workMeter.done;
-  const steps = computeWithPauses((document) => evaluate(document), new Map());
+  const steps = computeYieldingIfSlow((document) => evaluate(document), new Map());
   for (;;) {
-    const { done, value } = withPauses(memory, () => steps.next());
+    const { done, value } = withYieldingEnabled(memory, () => steps.next());
     if (done === true) return { value, work: workMeter.done - start };
   }
 }

@@ -3,17 +3,17 @@
  * to the event loop) so that they do not block other requests. Progress is measured in the work
  * units of `workMeter`.
  *
- * tryWithoutPausing() calls the function directly, which is enough for nearly all documents. If the
- * call does too much work, it is abandoned, and computeInSlices() calls the function again as often
- * as needed. Each of these calls is interrupted by an exception after a slice of work, and the next
- * call continues from that point. To make this possible, every operator in progress has a frame
- * with the results of its finished operands and, for a loop, its position. The function must
+ * tryWithoutYielding() calls the function directly, which is enough for nearly all documents. If
+ * the call does too much work, it is abandoned, and computeInSlices() calls the function again as
+ * often as needed. Each of these calls is interrupted by an exception after a slice of work, and
+ * the next call continues from that point. To make this possible, every operator in progress has a
+ * frame with the results of its finished operands and, for a loop, its position. The function must
  * therefore evaluate its expressions in the same order each time, and must have no side effects
  * until the last expression has returned.
  *
  * The state is global to this module and is only set during a synchronous call. Outside of
- * withPauses(), nothing is interrupted, and the limit in expression/expression-limits.ts applies
- * instead.
+ * withYieldingEnabled(), nothing is interrupted, and the limit in expression/expression-limits.ts
+ * applies instead.
  */
 import { workMeter } from "../base/work-meter.ts";
 import type { BsonValue } from "../bson/types.ts";
@@ -26,9 +26,9 @@ import { estimateValueMemory } from "./value-memory.ts";
 type Value = BsonValue | undefined;
 
 /** The number of work units between two yields to the event loop: about a millisecond of work. */
-export const WORK_PER_SLICE = 16_384;
-/** The number of work units after which tryWithoutPausing() abandons a call. */
-export const ATTEMPT_WORK_MAX = 4 * WORK_PER_SLICE;
+export const WORK_UNITS_PER_SLICE = 16_384;
+/** The number of work units after which tryWithoutYielding() abandons a call. */
+export const SYNC_ATTEMPT_WORK_MAX = 4 * WORK_UNITS_PER_SLICE;
 /**
  * The memory limit for the intermediate values of one call. It applies even if queries have no
  * memory limit.
@@ -104,14 +104,14 @@ const state: State = {
  */
 const interruption = new Error("Evaluation was interrupted for a pause");
 
-/** The value that tryWithoutPausing() returns if it abandoned the call. */
+/** The value that tryWithoutYielding() returns if it abandoned the call. */
 export const unfinished: unique symbol = Symbol("unfinished");
 
 /**
  * Enables interruptions during `run`, which must consume generators and really pause when they
  * yield. Large intermediate values are charged to `memory`.
  */
-export function withPauses<T>(memory: SharedMemoryBudget | undefined, run: () => T): T {
+export function withYieldingEnabled<T>(memory: SharedMemoryBudget | undefined, run: () => T): T {
   const { mayPause, memory: outer } = state;
   state.mayPause = true;
   state.memory = memory;
@@ -127,13 +127,13 @@ export function withPauses<T>(memory: SharedMemoryBudget | undefined, run: () =>
  * Returns true once per slice of work. The caller must then yield undefined, which lets the event
  * loop run.
  */
-export function shouldPause(): boolean {
+export function shouldYieldToEventLoop(): boolean {
   workMeter.done++;
   // Inside an interruptible call, leave `turnAt` unchanged. A yield there does not reach the
   // query's consumer, so yielding to the event loop must remain due.
   if (state.stopAt !== NEVER) return workMeter.done > state.stopAt;
   if (workMeter.done < state.turnAt) return false;
-  state.turnAt = workMeter.done + WORK_PER_SLICE;
+  state.turnAt = workMeter.done + WORK_UNITS_PER_SLICE;
   return true;
 }
 
@@ -146,7 +146,7 @@ export function isInterruptible(): boolean {
  * Returns whether the call runs inside computeInSlices(), where operators must use
  * withResumeFrame().
  */
-export function isResumed(): boolean {
+export function isInResumableCall(): boolean {
   return state.frame !== undefined;
 }
 
@@ -154,10 +154,10 @@ export function isResumed(): boolean {
  * Calls `compute` with a work limit. Returns `unfinished` if the limit is exceeded, in which case
  * the caller must use computeInSlices().
  */
-export function tryWithoutPausing<A, R>(
+export function tryWithoutYielding<A, R>(
   compute: (argument: A) => R,
   argument: A,
-  workMax = ATTEMPT_WORK_MAX,
+  workMax = SYNC_ATTEMPT_WORK_MAX,
 ): R | typeof unfinished {
   if (!state.mayPause || isInterruptible()) return compute(argument);
   state.stopAt = workMeter.done + workMax;
@@ -201,12 +201,15 @@ export function* computeInSlices<A, R>(compute: (argument: A) => R, argument: A)
 }
 
 /**
- * Combines tryWithoutPausing() and computeInSlices(), for callers that can afford a generator for
+ * Combines tryWithoutYielding() and computeInSlices(), for callers that can afford a generator for
  * each call.
  */
-export function* computeWithPauses<A, R>(compute: (argument: A) => R, argument: A): Pausable<R> {
-  if (shouldPause()) yield undefined;
-  const result = tryWithoutPausing(compute, argument);
+export function* computeYieldingIfSlow<A, R>(
+  compute: (argument: A) => R,
+  argument: A,
+): Pausable<R> {
+  if (shouldYieldToEventLoop()) yield undefined;
+  const result = tryWithoutYielding(compute, argument);
   return result === unfinished ? yield* computeInSlices(compute, argument) : result;
 }
 
@@ -223,7 +226,7 @@ function heldBytes(root: Frame): number {
 /**
  * Runs unrelated code, such as compilation, outside the frames and work limit of the current call.
  */
-export function runOutsideFrames<T>(run: () => T, workMax = NEVER): T | typeof unfinished {
+export function runOutsideResumableCall<T>(run: () => T, workMax = NEVER): T | typeof unfinished {
   const { frame, stopAt } = state;
   state.frame = undefined;
   state.stopAt = workMeter.done + workMax;
@@ -239,7 +242,7 @@ export function runOutsideFrames<T>(run: () => T, workMax = NEVER): T | typeof u
 }
 
 /**
- * Abandons a tryWithoutPausing() call that has exceeded its work limit. It has no effect in a
+ * Abandons a tryWithoutYielding() call that has exceeded its work limit. It has no effect in a
  * resumed call, which pauses between operators.
  */
 export function interruptIfOverBudget(): void {
@@ -247,10 +250,10 @@ export function interruptIfOverBudget(): void {
 }
 
 /**
- * Runs a generator to completion. Inside tryWithoutPausing(), the call is abandoned if the
+ * Runs a generator to completion. Inside tryWithoutYielding(), the call is abandoned if the
  * generator takes too long.
  */
-export function runOrAbandon<T>(steps: Pausable<T>): T {
+export function runWithinWorkBudget<T>(steps: Pausable<T>): T {
   for (;;) {
     const step = steps.next();
     interruptIfOverBudget();
@@ -262,12 +265,12 @@ export function runOrAbandon<T>(steps: Pausable<T>): T {
  * Returns a getter that computes a value on first use and then shares it among all calls. After an
  * interruption, the progress is kept in the getter instead of in a frame.
  */
-export function lazyInSteps<T extends object>(begin: () => Pausable<T>): () => T {
+export function createInterruptibleLazy<T extends object>(begin: () => Pausable<T>): () => T {
   let value: T | undefined;
   // A getter created inside an interruptible call would be recreated after a pause and lose its
   // progress, so it must not pause.
   if (isInterruptible())
-    return () => (value ??= runOutsideFrames(() => runOrAbandon(begin())) as T);
+    return () => (value ??= runOutsideResumableCall(() => runWithinWorkBudget(begin())) as T);
   let paused: Pausable<T> | undefined;
   const compute = (): T => {
     // If the generator throws, the next use starts it again and gets the same error.
@@ -290,7 +293,8 @@ export function lazyInSteps<T extends object>(begin: () => Pausable<T>): () => T
  * Sets the end of the slice so that at least half of it is new work, however long the replay took.
  */
 function beginSlice(): void {
-  state.stopAt = workMeter.done + Math.max(WORK_PER_SLICE, workMeter.done - state.repeatsFrom);
+  state.stopAt =
+    workMeter.done + Math.max(WORK_UNITS_PER_SLICE, workMeter.done - state.repeatsFrom);
 }
 
 /**

@@ -2,7 +2,7 @@
  * Parses the projections of find, such as {a: 1, "b.c": {$slice: 2}}. All fields together determine
  * whether it is an inclusion or an exclusion.
  */
-import { isArray, isDocument, isNumeric, typeName } from "../bson/types.ts";
+import { isArray, isDocument, isNumeric, typeNameOfValue } from "../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { toDouble } from "../bson/arithmetic.ts";
 import { isTruthy } from "./filter/parse-conditions.ts";
@@ -165,7 +165,7 @@ class ProjectionParser {
 
   #addElement(path: FieldPath, argument: BsonValue): void {
     if (!isDocument(argument)) {
-      const found = typeName(argument);
+      const found = typeNameOfValue(argument);
       const text = `elemMatch: Invalid argument, object required, but got ${found}`;
       throw mqlError(31274, text);
     }
@@ -203,11 +203,11 @@ function parseSlice(argument: BsonValue): SliceSpec | string {
     return "Location31272: $slice array argument should be of form [skip, limit]";
   }
   if (!isNumeric(skip)) {
-    const found = typeName(skip);
+    const found = typeNameOfValue(skip);
     return `Location31257: $slice expects the skip argument to be a number, got ${found}`;
   }
   if (!isNumeric(limit)) {
-    const found = typeName(limit);
+    const found = typeNameOfValue(limit);
     return `Location31258: $slice expects the limit argument to be a number, got ${found}`;
   }
   if (toDouble(limit) >= 1) return { skip: wholePart(skip), limit: wholePart(limit) };

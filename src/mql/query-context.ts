@@ -93,7 +93,10 @@ export interface QueryContext {
  * Returns the context for a sub-pipeline that reads `collection`, or no collection if it is
  * undefined.
  */
-export function innerContext(outer: QueryContext, collection: string | undefined): QueryContext {
+export function subPipelineContext(
+  outer: QueryContext,
+  collection: string | undefined,
+): QueryContext {
   const searchIndexes = collection === undefined ? undefined : outer.searchIndexesOf?.(collection);
   return { ...outer, searchIndexes, isInner: true };
 }

@@ -14,7 +14,7 @@ import {
   minKey,
   ObjectId,
   Timestamp,
-  typeName,
+  typeNameOfValue,
 } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 
@@ -64,7 +64,7 @@ function showRare(value: BsonValue): string {
     return `BinData(${value.subtype}, ${shown})`;
   }
   if (value === minKey) return "MinKey";
-  return value === maxKey ? "MaxKey" : typeName(value);
+  return value === maxKey ? "MaxKey" : typeNameOfValue(value);
 }
 
 function showNumber(value: number): string {

@@ -5,7 +5,7 @@ import { compileSort } from "./compile-sort.ts";
 import { topLevelValue } from "./mql-document.ts";
 import { mongoCodeOf } from "./mql-error.ts";
 import { sortDocuments } from "./sort-documents.ts";
-import { resultsWithoutPauses } from "./steps.ts";
+import { skipYieldPoints } from "./steps.ts";
 
 const order = compileSort(new Map([["a", 1]]), { now: 0 });
 
@@ -23,7 +23,7 @@ const ids = numbers.map((_, id) => id);
 const wanted = ids.sort((a, b) => (numbers[a] as number) - (numbers[b] as number) || a - b);
 
 test("sortDocuments() keeps the order of equal documents", () => {
-  const results = resultsWithoutPauses(sortDocuments(documents, order, {}));
+  const results = skipYieldPoints(sortDocuments(documents, order, {}));
   assert.deepEqual(
     Array.from(results, (each) => topLevelValue(each, "id")),
     wanted,
@@ -33,7 +33,7 @@ test("sortDocuments() keeps the order of equal documents", () => {
 test("with a count, sortDocuments() holds the first documents only", () => {
   for (const count of [0, 1, 2, 10, 3_000]) {
     const memory = { stageBytesMax: 500 * count, hold: () => {}, release: () => {} };
-    const results = resultsWithoutPauses(sortDocuments(documents, order, { count, memory }));
+    const results = skipYieldPoints(sortDocuments(documents, order, { count, memory }));
     assert.deepEqual(
       Array.from(results, (each) => topLevelValue(each, "id")),
       wanted.slice(0, count),

@@ -5,9 +5,9 @@
 import { Heap } from "../base/heap.ts";
 import type { BsonArray } from "../bson/types.ts";
 import type { MqlDocument } from "./mql-document.ts";
-import { tryWithoutPausing, computeInSlices, unfinished } from "./pauses.ts";
+import { tryWithoutYielding, computeInSlices, unfinished } from "./pauses.ts";
 import { estimateDocumentMemory, spillSettingsOf, stageBytesMax } from "./pipeline/stage-memory.ts";
-import { shouldPauseAfter } from "./pipeline/stage.ts";
+import { shouldYieldAfterDocument } from "./pipeline/stage.ts";
 import type { SharedMemoryBudget } from "./query-context.ts";
 import { MemoryReservation } from "./memory-reservation.ts";
 import type { SortKey, SortOrder } from "./sort-order.ts";
@@ -67,16 +67,16 @@ function* sorted<K>(
   let first = count === undefined ? undefined : new TopDocuments(order, count, memory);
   try {
     for (const document of documents) {
-      if (document === undefined || shouldPauseAfter(document)) yield undefined;
+      if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
       if (document === undefined) continue;
-      let key = tryWithoutPausing(order.keyOf, document);
+      let key = tryWithoutYielding(order.keyOf, document);
       if (key === unfinished) key = yield* computeInSlices(order.keyOf, document);
       if (first === undefined) {
         if (all.add(convert(key), document)) yield* all.flush();
       } else if (!first.add(key, document)) {
         for (const item of yield* first.take()) {
           if (all.add(convert(item.key), item.document)) yield* all.flush();
-          if (shouldPauseAfter(item.document)) yield undefined;
+          if (shouldYieldAfterDocument(item.document)) yield undefined;
         }
         first.end();
         first = undefined;
@@ -86,7 +86,7 @@ function* sorted<K>(
       yield entry?.document;
       if (entry === undefined) continue;
       if (--left === 0) return;
-      if (first !== undefined && shouldPauseAfter(entry.document)) yield undefined;
+      if (first !== undefined && shouldYieldAfterDocument(entry.document)) yield undefined;
     }
   } finally {
     first?.end();
@@ -141,7 +141,7 @@ class TopDocuments {
     const all: Item[] = [];
     for (let item = this.#items.pop(); item !== undefined; item = this.#items.pop()) {
       all.push(item);
-      if (shouldPauseAfter(item.document)) yield undefined;
+      if (shouldYieldAfterDocument(item.document)) yield undefined;
     }
     return all.toReversed();
   }

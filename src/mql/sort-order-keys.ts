@@ -14,7 +14,7 @@ import { bsonTypes, undefinedValue } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 import { isLargeRaw, readInSteps } from "./large-values.ts";
 import { mqlError } from "./mql-error.ts";
-import { shouldPause } from "./pauses.ts";
+import { shouldYieldToEventLoop } from "./pauses.ts";
 import { groupKeyInSteps } from "./pipeline/group-key.ts";
 import type { Pausable } from "./steps.ts";
 
@@ -154,7 +154,7 @@ function* firstInSteps(
     const isLarge = inner.some(needsSteps);
     const key = isLarge ? yield* firstInSteps(inner, reader) : firstOf(inner, reader);
     if (first === undefined || reader.compare(key, first) < 0) first = key;
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
   return must(first);
 }

@@ -5,7 +5,7 @@
  */
 import { workMeter } from "../base/work-meter.ts";
 import type { ComparisonOrSteps } from "./compare-large.ts";
-import { WORK_PER_SLICE } from "./pauses.ts";
+import { WORK_UNITS_PER_SLICE } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
 
 type Compare<T> = (a: T, b: T) => ComparisonOrSteps;
@@ -22,7 +22,7 @@ class MergeSort<T> {
   items: T[];
   #spare: T[] | undefined;
   readonly #compare: Compare<T>;
-  #pauseAt = workMeter.done + WORK_PER_SLICE;
+  #pauseAt = workMeter.done + WORK_UNITS_PER_SLICE;
 
   constructor(items: readonly T[], compare: Compare<T>) {
     this.items = items.slice();
@@ -78,7 +78,7 @@ class MergeSort<T> {
 
   #isPauseDue(): boolean {
     if (++workMeter.done < this.#pauseAt) return false;
-    this.#pauseAt = workMeter.done + WORK_PER_SLICE;
+    this.#pauseAt = workMeter.done + WORK_UNITS_PER_SLICE;
     return true;
   }
 }

@@ -13,7 +13,7 @@ export type Steps<T> = Iterable<T | undefined>;
 export type Pausable<T> = Generator<undefined, T, undefined>;
 
 /** Yields only the results, skipping the undefined steps at which the event loop could run. */
-export function* resultsWithoutPauses<T>(steps: Steps<T>): Iterable<T> {
+export function* skipYieldPoints<T>(steps: Steps<T>): Iterable<T> {
   for (const step of steps) if (step !== undefined) yield step;
 }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { documentOf } from "../../test/support/documents-fixture.ts";
 import { encodeDocument } from "../bson/write.ts";
 import { LARGE_VALUE_BYTES } from "./large-values.ts";
-import { resultsWithoutPauses } from "./steps.ts";
+import { skipYieldPoints } from "./steps.ts";
 import { valuesAt, valuesAtInSteps } from "./values-at.ts";
 
 test("valuesAt() and valuesAtInSteps() follow a path through documents and arrays", () => {
@@ -17,6 +17,6 @@ test("valuesAt() and valuesAtInSteps() follow a path through documents and array
     ["rows.none", []],
   ] as const) {
     assert.deepEqual(valuesAt(document, path), expected);
-    assert.deepEqual([...resultsWithoutPauses(valuesAtInSteps(document, path))], expected);
+    assert.deepEqual([...skipYieldPoints(valuesAtInSteps(document, path))], expected);
   }
 });

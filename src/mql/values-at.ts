@@ -8,7 +8,7 @@ import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, isArray } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 import { isLargeRaw, readInSteps } from "./large-values.ts";
-import { shouldPause } from "./pauses.ts";
+import { shouldYieldToEventLoop } from "./pauses.ts";
 import type { Steps, Pausable } from "./steps.ts";
 
 /** The CPU cost, in `workMeter` units, of following a path into one array element. */
@@ -53,7 +53,7 @@ function* followInSteps(
   while (elements.next()) {
     if (elements.type === bsonTypes.document) yield* followInSteps(elements, names, into);
     countWork(ELEMENT_WORK + ((elements.end - elements.at) >> 5));
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
 }
 

@@ -6,10 +6,10 @@ import { bson, documentOf, encodeObject, toPlain } from "./documents-fixture.ts"
 import { must } from "../../src/base/assert.ts";
 import { readDocument } from "../../src/bson/read.ts";
 import type { BsonArray } from "../../src/bson/types.ts";
-import { bucketRulesOf } from "../../src/models/documents/bucket-rules.ts";
+import { compiledBucketOf } from "../../src/models/documents/bucket-rules.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { vectorIndexRequest } from "../../src/models/documents/vector/vector-index.ts";
-import { resultsWithoutPauses } from "../../src/mql/steps.ts";
+import { skipYieldPoints } from "../../src/mql/steps.ts";
 import type { Steps } from "../../src/mql/steps.ts";
 import { splitFind } from "../../src/mql/divided/split-find.ts";
 import type { FullFindRequest } from "../../src/mql/divided/split-find.ts";
@@ -27,7 +27,7 @@ const indexes = [{ words: "text" }, { place: "2d" }].map((key) => ({ key: docume
 const vector = { name: "v", field: "place", dimensions: 2, distance: "euclidean" } as const;
 
 function shown(steps: Steps<Buffer>): unknown[] {
-  return Array.from(resultsWithoutPauses(steps), (row) => toPlain(readDocument(row)));
+  return Array.from(skipYieldPoints(steps), (row) => toPlain(readDocument(row)));
 }
 
 export async function dividedQueryChecker(t: TestContext) {
@@ -52,7 +52,7 @@ export async function dividedQueryChecker(t: TestContext) {
     return found;
   };
   const whole = must(new BucketCatalog().find(engine.shardParts.shard.tip, 0, "whole"));
-  const context = { now: 0, searchIndexes: bucketRulesOf(whole).searchIndexes };
+  const context = { now: 0, searchIndexes: compiledBucketOf(whole).searchIndexes };
   /** Checks one query and returns the number of documents that the parts sent for merging. */
   return async (given: object): Promise<number> => {
     const request = Array.isArray(given)

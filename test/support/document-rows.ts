@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { asBuffer } from "../../src/base/as-buffer.ts";
 import type { Key } from "../../src/base/key.ts";
 import { keyToBytes, keyU8 } from "../../src/base/key.ts";
-import { bucketRulesOf } from "../../src/models/documents/bucket-rules.ts";
+import { compiledBucketOf } from "../../src/models/documents/bucket-rules.ts";
 import { idKeyOf } from "../../src/models/documents/bucket-writer.ts";
 import type { Bucket } from "../../src/models/documents/bucket.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
@@ -12,7 +12,7 @@ import {
   documentRowPrefix,
   documentsPrefix,
   indexEntryPrefix,
-  entryValue,
+  encodeIndexEntryValue,
   bucketTotalsKey,
   rowRangeOfPrefix,
 } from "../../src/models/documents/rows.ts";
@@ -44,10 +44,13 @@ function expectRows(view: ReadView, bucket: Bucket, expected: Map<Key, string>):
     expected.set(row, hex(value));
     figures.documents++;
     figures.bytes += document.length;
-    for (const rules of bucketRulesOf(bucket).withEntries) {
+    for (const rules of compiledBucketOf(bucket).withEntries) {
       const { keys, multikey } = rules.keysOf(document);
       for (const key of keys) {
-        expected.set(indexEntryPrefix(rules.index.id) + key + idKey, hex(entryValue(idKey)));
+        expected.set(
+          indexEntryPrefix(rules.index.id) + key + idKey,
+          hex(encodeIndexEntryValue(idKey)),
+        );
       }
       for (const [at, { isMultikey }] of rules.index.fields.entries()) {
         assert.ok(isMultikey || !multikey?.[at], `${rules.index.name} lacks an array`);

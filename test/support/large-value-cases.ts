@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { distinctEntries } from "../../src/mql/distinct-entries.ts";
 import { makeCollation } from "../../src/mql/make-collation.ts";
-import { runOrAbandon } from "../../src/mql/pauses.ts";
+import { runWithinWorkBudget } from "../../src/mql/pauses.ts";
 import { groupKey, groupKeyInSteps } from "../../src/mql/pipeline/group-key.ts";
 import { bson, documentOf, encodeObject } from "./documents-fixture.ts";
 import { runAssertingPauses, runPipelineAssertingPauses } from "./paused-steps.ts";
@@ -43,5 +43,5 @@ export function assertQueriesPause(make: (end: number) => unknown, locale = "sim
   const entries = runAssertingPauses(distinctEntries(documents, "v", collation), "distinct");
   assert.equal(new Set(entries.map(({ key }) => key)).size, 2);
   const value = bson(make(1));
-  assert.ok(runOrAbandon(groupKeyInSteps(value, collation)) === groupKey(value, collation));
+  assert.ok(runWithinWorkBudget(groupKeyInSteps(value, collation)) === groupKey(value, collation));
 }

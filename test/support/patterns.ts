@@ -3,8 +3,8 @@ import * as fc from "fast-check";
 import { BsonRegex } from "../../src/bson/types.ts";
 import { mongoCodeOf } from "../../src/mql/mql-error.ts";
 import { compilePattern } from "../../src/mql/pattern.ts";
-import { runOrAbandon } from "../../src/mql/pauses.ts";
-import { resultsWithoutPauses } from "../../src/mql/steps.ts";
+import { runWithinWorkBudget } from "../../src/mql/pauses.ts";
+import { skipYieldPoints } from "../../src/mql/steps.ts";
 import { Backtracker } from "../../src/mql/regex/backtracker.ts";
 import { parsePattern } from "../../src/mql/regex/parse-pattern.ts";
 import { compileProgram } from "../../src/mql/regex/program.ts";
@@ -23,7 +23,7 @@ export function compileRegexProgram(pattern: string, use: "automaton" | "backtra
 export function exceedsBacktrackLimit(pattern: string, text: string, options = ""): boolean {
   const program = compileProgram(parsePattern(pattern, options), "backtracking") as Program;
   try {
-    runOrAbandon(new Backtracker(program, regexSubject(text)).find(0));
+    runWithinWorkBudget(new Backtracker(program, regexSubject(text)).find(0));
     return false;
   } catch (error) {
     if (mongoCodeOf(error) === 51156) return true;
@@ -35,7 +35,7 @@ export function exceedsBacktrackLimit(pattern: string, text: string, options = "
 export function firstMatch(pattern: string, text: string, options = "") {
   const compiled = compilePattern(new BsonRegex(pattern, options));
   const subject = regexSubject(text);
-  const [bounds] = resultsWithoutPauses(compiled.matchesIn(subject));
+  const [bounds] = skipYieldPoints(compiled.matchesIn(subject));
   return (
     bounds &&
     Array.from({ length: compiled.groupCount + 1 }, (_, group) => {

@@ -6,7 +6,11 @@ import type { Collation } from "../../src/mql/collation.ts";
 import { compileFilterNode } from "../../src/mql/filter/compile-filter.ts";
 import { toEncoded, topLevelValue } from "../../src/mql/mql-document.ts";
 import type { MqlDocument } from "../../src/mql/mql-document.ts";
-import { ATTEMPT_WORK_MAX, WORK_PER_SLICE, withPauses } from "../../src/mql/pauses.ts";
+import {
+  SYNC_ATTEMPT_WORK_MAX,
+  WORK_UNITS_PER_SLICE,
+  withYieldingEnabled,
+} from "../../src/mql/pauses.ts";
 import { compilePipeline } from "../../src/mql/pipeline/compile-pipeline.ts";
 import { InnerPipeline } from "../../src/mql/pipeline/inner-pipeline.ts";
 import { filterDocuments } from "../../src/mql/pipeline/stages/match.ts";
@@ -17,7 +21,7 @@ import { testContext } from "./pipeline-cases.ts";
 /** The number of elements in a large test value. */
 export const LARGE_VALUE_LENGTH = 40_000;
 /** Allows for one abandoned attempt and one non-allocating pass, such as measuring a size. */
-const WORK_MAX = ATTEMPT_WORK_MAX + 2 * WORK_PER_SLICE + LARGE_VALUE_LENGTH;
+const WORK_MAX = SYNC_ATTEMPT_WORK_MAX + 2 * WORK_UNITS_PER_SLICE + LARGE_VALUE_LENGTH;
 
 export function runAssertingPauses<T>(
   steps: Steps<T>,
@@ -30,7 +34,7 @@ export function runAssertingPauses<T>(
     assert.ok(workMeter.done - last <= workMax, `${workMeter.done - last} units in ${name}`);
     last = workMeter.done;
   };
-  withPauses(undefined, () => {
+  withYieldingEnabled(undefined, () => {
     for (const step of steps) {
       if (step === undefined) pause();
       else results.push(step);

@@ -10,7 +10,7 @@ import type { MqlDocument } from "../../src/mql/mql-document.ts";
 import { mongoCodeOf } from "../../src/mql/mql-error.ts";
 import type { QueryContext } from "../../src/mql/query-context.ts";
 import type { Steps } from "../../src/mql/steps.ts";
-import { resultsWithoutPauses } from "../../src/mql/steps.ts";
+import { skipYieldPoints } from "../../src/mql/steps.ts";
 import { compilePipeline } from "../../src/mql/pipeline/compile-pipeline.ts";
 import { InnerPipeline } from "../../src/mql/pipeline/inner-pipeline.ts";
 import type { PipelineSources } from "../../src/mql/pipeline/pipeline.ts";
@@ -68,9 +68,7 @@ export function runPipeline(
   { sources, context }: PipelineEnvironment,
 ): readonly BsonDocument[] {
   const pipeline = new InnerPipeline(compilePipeline(stages, context), context);
-  return [...resultsWithoutPauses(pipeline.runOn(interleavePauses(documents), sources))].map(
-    toDecoded,
-  );
+  return [...skipYieldPoints(pipeline.runOn(interleavePauses(documents), sources))].map(toDecoded);
 }
 
 export function runStagesSeparately(

@@ -3,7 +3,7 @@ import { compile } from "../../src/lua/compiler/compile.ts";
 import { createGlobals } from "../../src/lua/library/globals.ts";
 import { call } from "../../src/lua/runtime/calls.ts";
 import { meter } from "../../src/lua/runtime/meter.ts";
-import type { ResourceGauges, Limits } from "../../src/lua/runtime/meter.ts";
+import type { ResourceGauges, ScriptLimits } from "../../src/lua/runtime/meter.ts";
 import { runLua } from "../../src/lua/runtime/state.ts";
 import type { CallResults } from "../../src/lua/runtime/values.ts";
 
@@ -12,7 +12,7 @@ const globals = createGlobals({});
 /** Runs a script. With the default gauges, no time passes and no memory is ever freed. */
 export function evalLua(
   source: string,
-  options: Partial<Limits & ResourceGauges> = {},
+  options: Partial<ScriptLimits & ResourceGauges> = {},
 ): CallResults {
   const limits = { steps: 1e8, memoryBytes: 1e8, depth: 200, timeMs: 1_000, ...options };
   const gauges = { monotonicMs: () => 0, heapBytes: () => meter.allocatedBytes, ...options };

@@ -13,8 +13,8 @@ import { storedShardCount } from "../../engine/layout/rows.ts";
 import { checkShardsExist } from "../../engine/open/shard-directories.ts";
 import { BucketWriter, documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { BucketCatalog, NAME_BYTES_MAX, newUuid } from "../../models/documents/catalog.ts";
-import { bucketsWithScatteredIds } from "../../models/documents/duplicate-ids.ts";
+import { BucketCatalog, BUCKET_NAME_BYTES_MAX, newUuid } from "../../models/documents/catalog.ts";
+import { bucketsDividedByNonIdKey } from "../../models/documents/duplicate-ids.ts";
 import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
 import { isMovable } from "../../models/documents/placement-rules.ts";
 import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
@@ -49,7 +49,7 @@ class DuplicatesRepair {
   run(): Promise<string[]> {
     return this.#withShards([META_SHARD], async () => {
       const { tip } = this.#shard(META_SHARD);
-      const used = bucketsWithScatteredIds(tip).flatMap((bucket) => placementOf(bucket).shards);
+      const used = bucketsDividedByNonIdKey(tip).flatMap((bucket) => placementOf(bucket).shards);
       if (used.length === 0) return [];
       await checkShardsExist(this.#parts.disk, this.#dataDir, storedShardCount(tip));
       const others = [...new Set(used)].filter((shard) => shard !== META_SHARD);
@@ -131,7 +131,9 @@ class DuplicatesRepair {
 
 function asideName({ name, id }: Bucket, number: number): string {
   const suffix = `.duplicates.${number}`;
-  return Buffer.byteLength(name + suffix) <= NAME_BYTES_MAX ? name + suffix : `${id}${suffix}`;
+  return Buffer.byteLength(name + suffix) <= BUCKET_NAME_BYTES_MAX
+    ? name + suffix
+    : `${id}${suffix}`;
 }
 
 /**

@@ -6,7 +6,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import { IndexRules } from "../../models/documents/bucket-rules.ts";
+import { CompiledIndex } from "../../models/documents/bucket-rules.ts";
 import { idKeyOf } from "../../models/documents/bucket-writer.ts";
 import { indexFieldsOf } from "../../models/documents/bucket.ts";
 import { duplicateKeyError } from "../../models/documents/duplicate-key.ts";
@@ -31,7 +31,7 @@ export interface DocumentRulesOptions {
 }
 
 interface UniqueIndex {
-  readonly rules: IndexRules;
+  readonly rules: CompiledIndex;
   readonly keys: Set<Key>;
   readonly isLater: boolean;
 }
@@ -163,7 +163,7 @@ function uniqueIndex(spec: BsonDocument, isLater: boolean): UniqueIndex[] {
   const key = subdocumentOf(spec, "key");
   const optional = (name: string) => (spec.has(name) ? subdocumentOf(spec, name) : undefined);
   try {
-    const rules = new IndexRules({
+    const rules = new CompiledIndex({
       id: 0,
       name: String(spec.get("name")),
       key,

@@ -17,7 +17,7 @@ import {
 } from "./series-schema.ts";
 import type { FieldKind, MeasurementRef, SeriesTable } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import { seriesKey } from "../../models/series/lines/series-key.ts";
+import { formatSeriesKey } from "../../models/series/lines/series-key.ts";
 
 const CHUNK_ROWS = 10_000;
 const DAY_SECONDS = 86_400;
@@ -187,7 +187,7 @@ function linesOf(
   { tags = {}, columns, values = [] }: SeriesTable,
   { measurement, types }: { measurement: string; types: ReadonlyMap<string, FieldKind> },
 ): string[] {
-  const head = `${seriesKey(measurement, Object.entries(tags))} `;
+  const head = `${formatSeriesKey(measurement, Object.entries(tags))} `;
   const names = columns.map((name) => `${escapedKey(name)}=`);
   const kinds = columns.map((name) => types.get(name));
   const lines: string[] = [];

@@ -16,7 +16,7 @@ import {
 } from "../../models/events/topics/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
 import { childKey, nextIdKey } from "../../models/namespaces/rows.ts";
-import { blockWindowPrefix, chunkKey, windowKey } from "../../models/series/catalog/rows.ts";
+import { blockWindowPrefix, chunkKey, windowStatsKey } from "../../models/series/catalog/rows.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import { describeRow } from "./row-name.ts";
 
@@ -50,7 +50,7 @@ const cases: readonly (readonly [row: string, name: string])[] = [
   [`${partitionBlocksPrefix(3, 0)}\0\0\0\0\0\0`, "events of topic mail"],
   [groupKey(4, "g"), "a group of topic number 4"],
   [leasesPrefix(3, 1), "state of deliveries of topic mail"],
-  [windowKey({ policyId: 1, startHour: 24 }), "time series"],
+  [windowStatsKey({ policyId: 1, startHour: 24 }), "time series"],
   [blockWindowPrefix({ policyId: 1, startHour: 24 }), "points from 1970-01-02T00:00:00.000Z on"],
   [chunkKey({ head: 1, record: 2, place: 3 }), "recently written points"],
   ["Aann", "user ann"],

@@ -18,7 +18,7 @@ import {
 import { topicRefName, topicRefNamespaceId } from "../../models/events/messages/topic-ref.ts";
 import { LONG_NAME_BYTES, readExpiryKey, rowKinds } from "../../models/keys/rows.ts";
 import { catalogPrefix } from "../../models/series/catalog/catalog-rows.ts";
-import { blockPrefix, chunkPrefix, readWindowKey } from "../../models/series/catalog/rows.ts";
+import { blockPrefix, chunkPrefix, readWindowStatsKey } from "../../models/series/catalog/rows.ts";
 
 /** The maximum number of characters shown of a name. */
 const SHOWN_MAX = 200;
@@ -125,7 +125,7 @@ function seriesRowName(row: Key): string {
   const isPoints = row.startsWith(blockPrefix) || row.startsWith(chunkPrefix);
   if (!isPoints) return row.startsWith(catalogPrefix) ? "definition of time series" : "time series";
   if (row.startsWith(chunkPrefix) || row.length < 10) return "recently written points";
-  const { startHour } = readWindowKey(row);
+  const { startHour } = readWindowStatsKey(row);
   return `points from ${new Date(startHour * 3_600_000).toISOString()} on`;
 }
 

@@ -13,7 +13,7 @@ import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
 import type { Pipeline, PipelineSources } from "../../mql/pipeline/pipeline.ts";
 import { filterDocuments } from "../../mql/pipeline/stages/match.ts";
 import type { Steps } from "../../mql/steps.ts";
-import { bucketRulesOf } from "../../models/documents/bucket-rules.ts";
+import { compiledBucketOf } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { cappedLimits } from "../../models/documents/capped.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
@@ -23,22 +23,22 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { ScanRequest } from "./document-calls.ts";
-import { StepCursor } from "./document-cursor.ts";
+import { TimeSlicedCursor } from "./document-cursor.ts";
 import type { AggregateRequest, DocumentCursor, MaybePromise } from "./documents-api.ts";
-import { vectorResults } from "./find-vectors.ts";
-import type { VectorParts } from "./find-vectors.ts";
+import { runVectorSearchStage } from "./find-vectors.ts";
+import type { VectorSearchDependencies } from "./find-vectors.ts";
 import type { ResolvedBucket } from "./views.ts";
 import { writePipelineOutput } from "./write-results.ts";
 import { collectDistinctValues } from "./read-documents.ts";
-import type { DocumentReadParts } from "./read-documents.ts";
-import { queryContext, DocumentSelection } from "./selection.ts";
+import type { DocumentReadDependencies } from "./read-documents.ts";
+import { createQueryContext, DocumentSelection } from "./selection.ts";
 import type { SelectionContext } from "./selection.ts";
-import { StepReader } from "./step-reader.ts";
-import type { UpdateParts } from "./update-documents.ts";
+import { TimeSlicedReader } from "./step-reader.ts";
+import type { UpdateDependencies } from "./update-documents.ts";
 import { resolveViews, viewDepthError, VIEW_DEPTH_MAX, expandView } from "./views.ts";
 
 export function aggregate(
-  given: DocumentReadParts & UpdateParts,
+  given: DocumentReadDependencies & UpdateDependencies,
   context: CallContext,
   request: AggregateRequest,
 ): MaybePromise<DocumentCursor> {
@@ -49,9 +49,10 @@ export function aggregate(
   const { bucket, environment, pipeline } = compileAggregate(parts, context, request);
   const run = new PipelineRun(parts, context, { request, bucket, environment, pipeline });
   const open = (view: ReadView): Steps<Buffer> => run.documents(view);
-  const reader = new StepReader<Buffer>({ ...parts, context, open, maxTimeMs });
+  const reader = new TimeSlicedReader<Buffer>({ ...parts, context, open, maxTimeMs });
   const { end } = pipeline;
-  if (end === undefined || stages.length === 0) return new StepCursor(reader, { use, memory });
+  if (end === undefined || stages.length === 0)
+    return new TimeSlicedCursor(reader, { use, memory });
   return writePipelineOutput(parts, context, {
     reader,
     end,
@@ -65,8 +66,8 @@ export function aggregate(
 /**
  * Returns the distinct values in the results of a pipeline. This implements distinct() on a view.
  */
-export function distinctResults(
-  given: DocumentReadParts & UpdateParts,
+export function distinctValuesOfPipeline(
+  given: DocumentReadDependencies & UpdateDependencies,
   context: CallContext,
   request: AggregateRequest & { readonly path: string },
 ): MaybePromise<BsonArray> {
@@ -80,7 +81,7 @@ export function distinctResults(
 
 /** Scans a bucket on behalf of a stage such as $lookup whose pipeline runs on another shard. */
 export function scanDocuments(
-  parts: DocumentReadParts,
+  parts: DocumentReadDependencies,
   context: CallContext,
   request: ScanRequest,
 ): DocumentCursor {
@@ -88,13 +89,13 @@ export function scanDocuments(
   const open = (view: ReadView): Steps<Buffer> => {
     const bucket = known && parts.buckets.catalog.reload(view, known);
     if (bucket === undefined) return [];
-    const environment = queryContext(parts, bucket, request);
+    const environment = createQueryContext(parts, bucket, request);
     return matchesIn(view, bucket, {
       filter: compileFilterNode(request.node, environment),
       environment,
     });
   };
-  return new StepCursor(new StepReader<Buffer>({ ...parts, context, open }));
+  return new TimeSlicedCursor(new TimeSlicedReader<Buffer>({ ...parts, context, open }));
 }
 
 function matchesIn(
@@ -119,7 +120,7 @@ export interface CompiledAggregate {
 }
 
 export function compileAggregate(
-  parts: DocumentReadParts,
+  parts: DocumentReadDependencies,
   context: CallContext,
   request: AggregateRequest,
 ): CompiledAggregate {
@@ -132,14 +133,14 @@ export function compileAggregate(
     const found = namespace && resolveViews(buckets, context.view(), { namespace, name: other });
     return found?.pipeline === undefined ? indexesOf(found?.bucket) : undefined;
   };
-  const own = queryContext(parts, source?.bucket, asked);
+  const own = createQueryContext(parts, source?.bucket, asked);
   const environment = { ...own, searchIndexesOf, scriptMs: undefined };
   const pipeline = compilePipeline(asked.pipeline, environment);
   return { asked, bucket: source?.bucket, environment, pipeline };
 }
 
 function indexesOf(bucket: Bucket | undefined): SearchIndexes | undefined {
-  return bucket && bucketRulesOf(bucket).searchIndexes;
+  return bucket && compiledBucketOf(bucket).searchIndexes;
 }
 
 /**
@@ -162,12 +163,12 @@ interface RunOptions extends Omit<CompiledAggregate, "asked"> {
 }
 
 class PipelineRun {
-  readonly #parts: VectorParts;
+  readonly #parts: VectorSearchDependencies;
   readonly #context: CallContext;
   readonly #options: RunOptions;
   #bucket: Bucket | undefined;
 
-  constructor(parts: VectorParts, context: CallContext, options: RunOptions) {
+  constructor(parts: VectorSearchDependencies, context: CallContext, options: RunOptions) {
     this.#parts = parts;
     this.#context = context;
     this.#options = options;
@@ -194,7 +195,11 @@ class PipelineRun {
     if (start.kind === "special") return this.#statsStage(view, start.stage, start.argument);
     if (start.kind === "vectors") {
       const current = { images: this.#parts.images, context: this.#context };
-      return vectorResults(view, start.query, { bucket: this.#bucket, environment, current });
+      return runVectorSearchStage(view, start.query, {
+        bucket: this.#bucket,
+        environment,
+        current,
+      });
     }
     const { hint } = request;
     const selection = new DocumentSelection(this.#bucket, { ...start, hint }, environment);
@@ -212,7 +217,10 @@ class PipelineRun {
         const source = namespace && this.#localSource(view, namespace, name);
         // Search no bucket if the source is a MongoDB view, because a view has no vector indexes.
         const bucket = source?.pipeline === undefined ? source?.bucket : undefined;
-        return vectorResults(view, query, { bucket, environment: this.#options.environment });
+        return runVectorSearchStage(view, query, {
+          bucket,
+          environment: this.#options.environment,
+        });
       },
       find: ({ database = own, collection: name }, node = { kind: "always" }) => {
         const namespace = this.#namespaceOf(view, database);
@@ -249,7 +257,8 @@ class PipelineRun {
     let input: Steps<Buffer | BsonDocument> = [];
     if (start.kind === "documents")
       input = new DocumentSelection(bucket, start, environment).documents(view);
-    if (start.kind === "vectors") input = vectorResults(view, start.query, { bucket, environment });
+    if (start.kind === "vectors")
+      input = runVectorSearchStage(view, start.query, { bucket, environment });
     const documents = run(input, sources);
     for (const document of filter === undefined ? documents : filterDocuments(documents, filter)) {
       yield document && toEncoded(document);

@@ -9,14 +9,14 @@ import { documentOf, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { checkOwningShard } from "../../models/documents/placement-rules.ts";
-import { hasScatteredIds, shardOfDocument } from "../../models/documents/placement.ts";
+import { isDividedByNonIdKey, shardOfDocument } from "../../models/documents/placement.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { BucketCatalog, newUuid } from "../../models/documents/catalog.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { BucketWriter, idFieldName } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
-import { bytesOfChange, trimChangeToFit } from "../../models/documents/changes.ts";
+import { estimateChangeBytes, trimChangeToFit } from "../../models/documents/changes.ts";
 import type {
   DefinitionChangeKind,
   ChangedBucket,
@@ -32,18 +32,18 @@ import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { DocumentRouter } from "./document-calls.ts";
 import { DocumentLocks } from "./document-locks.ts";
-import type { DocumentUsage } from "./document-usage.ts";
+import type { QueryResourceTracker } from "./document-usage.ts";
 import type { ShardKeyChange } from "./documents-api.ts";
-import { rowOfChange, UncommittedChanges } from "./uncommitted-changes.ts";
+import { rowKeyOfChange, UncommittedChanges } from "./uncommitted-changes.ts";
 import type { VectorIndexCache } from "./vector-index-cache.ts";
 import { notSupportedOnViewError, viewDefinitionOf } from "./view-definition.ts";
 
-export interface BucketsParts {
+export interface BucketsDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly changes: ChangeLog;
   readonly images: VectorIndexCache;
-  readonly use: DocumentUsage;
+  readonly use: QueryResourceTracker;
   /** Called when definitions have changed. */
   readonly onChanged: () => void;
   /** Called when document writes have become durable. */
@@ -63,10 +63,10 @@ export class Buckets {
   readonly catalog: BucketCatalog;
   readonly locks: DocumentLocks;
   readonly uncommitted = new UncommittedChanges();
-  readonly #parts: BucketsParts;
+  readonly #parts: BucketsDependencies;
   readonly #ids: ObjectIds;
 
-  constructor(parts: BucketsParts) {
+  constructor(parts: BucketsDependencies) {
     this.#parts = parts;
     this.catalog = new BucketCatalog(parts.onChanged);
     this.locks = new DocumentLocks(parts.clock);
@@ -217,7 +217,7 @@ export class Buckets {
   ): T {
     const { changes } = this.#parts;
     const kept: WrittenDocument[] = [];
-    const isScattered = hasScatteredIds(bucket);
+    const isScattered = isDividedByNonIdKey(bucket);
     const deleted: Key[] = [];
     const vectors: VectorChange[] = [];
     const place = changeLocationOf({ namespace, bucket });
@@ -228,7 +228,7 @@ export class Buckets {
       // because the transaction that performs the key change cannot wait.
       this.locks.onWritten(tx, bucket, written);
       if (bucket.placement !== undefined) this.#checkOwner(bucket, written, keyChange);
-      if (isScattered && written.kind === "delete") deleted.push(rowOfChange(bucket, written));
+      if (isScattered && written.kind === "delete") deleted.push(rowKeyOfChange(bucket, written));
       if (isMove) return;
       if (isKept) kept.push(written);
       else unwatched.add(written);
@@ -266,7 +266,7 @@ export class Buckets {
    */
   adoptChanges(tx: Transaction, target: WriteTarget, changed: readonly WrittenDocument[]): void {
     withConflictChecks(tx, () => {
-      for (const row of changed.map((change) => rowOfChange(target.bucket, change))) {
+      for (const row of changed.map((change) => rowKeyOfChange(target.bucket, change))) {
         // Write a delete for the absent row, so that the next writer of this _id waits for this
         // shard even if the insert here fails.
         if (tx.get(row) === undefined) tx.delete(row);
@@ -281,7 +281,10 @@ export class Buckets {
     const place = changeLocationOf(target);
     const remaining = this.uncommitted.add(tx, target.bucket, changed);
     const stored = changes.storesChangesOf(tx, place) ? this.#storedChanges(place, changed) : [];
-    const bytes = stored.reduce((sum, change) => sum + bytesOfChange(trimChangeToFit(change)), 0);
+    const bytes = stored.reduce(
+      (sum, change) => sum + estimateChangeBytes(trimChangeToFit(change)),
+      0,
+    );
     const add = (own: Transaction): void => {
       const left = remaining();
       if (changes.storesChangesOf(own, place))

@@ -11,7 +11,7 @@ import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { readField } from "../../bson/read.ts";
 import { CHANGE_RETENTION_MS } from "../../models/documents/change-log.ts";
 import { receiptSessionKey } from "../../models/documents/receipts.ts";
-import { RING_BYTES } from "../../models/documents/recent-changes.ts";
+import { RECENT_CHANGES_BUFFER_BYTES } from "../../models/documents/recent-changes.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { ChangeFeed, DocumentChange } from "./documents-api.ts";
 
@@ -72,7 +72,7 @@ test("watch() includes earlier writes of a transaction that commits later", asyn
 test("watch() conflicts with an open transaction whose write was too large to keep", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await session.begin();
-  await insert({ _id: 1, text: "x".repeat(RING_BYTES / 2) });
+  await insert({ _id: 1, text: "x".repeat(RECENT_CHANGES_BUFFER_BYTES / 2) });
   documents.watch(engine.openSession().context, { bucket: "b" });
   const committed = session.commit(session.transaction ?? assert.fail());
   await assert.rejects(committed, (error) => isCronosError(error, "CONFLICT"));
@@ -230,14 +230,18 @@ test("watch() from a time fails only if a change of its bucket has left memory",
   const from = clock.now();
   await insert({ _id: "first" });
   await clock.advance(1);
-  for (let id = 0; id < 12; id++) await insert({ _id: id, text: `${id}`.repeat(RING_BYTES / 16) });
+  for (let id = 0; id < 12; id++)
+    await insert({ _id: id, text: `${id}`.repeat(RECENT_CHANGES_BUFFER_BYTES / 16) });
   await clock.advance(1);
-  for (const _id of ["a", "b", "c"]) await insert({ _id, text: _id.repeat(RING_BYTES / 4) });
+  for (const _id of ["a", "b", "c"])
+    await insert({ _id, text: _id.repeat(RECENT_CHANGES_BUFFER_BYTES / 4) });
   assert.throws(() => documents.watch(session.context, { bucket: "b", from }), hasMongoCode(286));
   documents.watch(session.context, { bucket: "other", from }).close();
   const changes = await take(documents.watch(session.context, { bucket: "b", from: from + 2 }), 3);
   const texts = changes.map(({ document }) => document && readField(document, "text"));
-  assert.ok(texts.every((text, at) => text === "abc".charAt(at).repeat(RING_BYTES / 4)));
+  assert.ok(
+    texts.every((text, at) => text === "abc".charAt(at).repeat(RECENT_CHANGES_BUFFER_BYTES / 4)),
+  );
   await engine.close();
 });
 

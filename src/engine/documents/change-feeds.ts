@@ -21,7 +21,7 @@ import type { NumberedChange } from "../../models/documents/changes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { DocumentUsage } from "./document-usage.ts";
+import type { QueryResourceTracker } from "./document-usage.ts";
 import type {
   ChangedDefinition,
   ChangeFeed,
@@ -36,11 +36,11 @@ const STEP_BYTES = 1024 * 1024;
 /** The interval at which an open feed extends the retention of the changes that it watches. */
 const RENEW_MS = 60 * 60 * 1000;
 
-export interface ChangeFeedParts {
+export interface ChangeFeedDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly changes: ChangeLog;
-  readonly use: DocumentUsage;
+  readonly use: QueryResourceTracker;
   readonly isDiskFull: () => boolean;
 }
 
@@ -96,8 +96,8 @@ export function watchedScopeOf(context: CallContext, request: WatchRequest): Wat
     : encodeWatchedScope(context.namespaceName, request.bucket);
 }
 
-export class BucketFeed implements ChangeFeed {
-  readonly #parts: ChangeFeedParts & { readonly signal: ChangeSignal };
+export class BucketChangeFeed implements ChangeFeed {
+  readonly #parts: ChangeFeedDependencies & { readonly signal: ChangeSignal };
   readonly #context: CallContext;
   readonly #request: WatchRequest;
   readonly #namespace: string;
@@ -118,7 +118,7 @@ export class BucketFeed implements ChangeFeed {
   #isClosed = false;
 
   constructor(
-    parts: ChangeFeedParts & { readonly signal: ChangeSignal },
+    parts: ChangeFeedDependencies & { readonly signal: ChangeSignal },
     context: CallContext,
     request: WatchRequest & { readonly first?: number | undefined },
   ) {

@@ -7,7 +7,7 @@ import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import { CHANGE_RETENTION_MS } from "../../models/documents/change-log.ts";
-import { RING_BYTES } from "../../models/documents/recent-changes.ts";
+import { RECENT_CHANGES_BUFFER_BYTES } from "../../models/documents/recent-changes.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { ChangeFeed, WatchRequest } from "./documents-api.ts";
 
@@ -35,7 +35,7 @@ async function idsOf(feed: ChangeFeed): Promise<readonly unknown[]> {
   return ids;
 }
 
-const large = "x".repeat(RING_BYTES / 2);
+const large = "x".repeat(RECENT_CHANGES_BUFFER_BYTES / 2);
 
 async function run(given: readonly Step[]): Promise<void> {
   const clock = new SimulatedClock();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { drainCursor, documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
-import { DirectCursor } from "./direct-cursor.ts";
+import { SingleRangeCursor } from "./direct-cursor.ts";
 
 test("all batches of a direct plan read one snapshot, despite writes in between", async () => {
   const { engine, documents, session, insert, cursor, remove } = await documentsDatabase();
@@ -48,7 +48,7 @@ test("an evicted direct cursor does not appear exhausted", async () => {
   await insert(...numberedDocuments(10));
   await session.settled();
   const reading = cursor({ filter: documentOf({ _id: { $gte: 1 } }) });
-  assert.ok(reading instanceof DirectCursor);
+  assert.ok(reading instanceof SingleRangeCursor);
   await reading.next(2, 1_000);
   reading.endWith(new Error("Ended for others"));
   assert.equal(reading.isExhausted, false);

@@ -7,24 +7,24 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { toCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import type { DirectPlan } from "../../models/documents/plan/direct-plan.ts";
+import type { SingleRangePlan } from "../../models/documents/plan/direct-plan.ts";
 import { documentRowPrefix, idKeyOffset } from "../../models/documents/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { DocumentUsage, IdleCursor } from "./document-usage.ts";
+import type { QueryResourceTracker, IdleCursor } from "./document-usage.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 
 /** The number of rows to read before yielding to the event loop: about a millisecond of work. */
 const SLICE_ROWS = 256;
 
-export interface DirectCursorParts {
+export interface SingleRangeCursorDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly context: CallContext;
   readonly bucketId: number;
-  readonly plan: DirectPlan;
+  readonly plan: SingleRangePlan;
   /** The maximum number of documents to return. */
   readonly limit: number | undefined;
   /**
@@ -37,7 +37,7 @@ export interface DirectCursorParts {
   readonly isOfNow: () => boolean;
   /** Plans the query again and returns a general cursor, since the index may have been dropped. */
   readonly findAgain: () => DocumentCursor;
-  readonly use?: DocumentUsage | undefined;
+  readonly use?: QueryResourceTracker | undefined;
 }
 
 /** A batch that is being filled, with its limits. */
@@ -48,9 +48,9 @@ interface OpenBatch {
   bytes: number;
 }
 
-export class DirectCursor implements DocumentCursor, IdleCursor {
+export class SingleRangeCursor implements DocumentCursor, IdleCursor {
   readonly heldBytes = 0;
-  readonly #parts: DirectCursorParts;
+  readonly #parts: SingleRangeCursorDependencies;
   readonly #documents: Key;
   #left: number;
   /** The fallback cursor, which handles all reads once it is set. */
@@ -67,7 +67,7 @@ export class DirectCursor implements DocumentCursor, IdleCursor {
    */
   #reason: Error | undefined;
 
-  constructor(parts: DirectCursorParts) {
+  constructor(parts: SingleRangeCursorDependencies) {
     const { bucketId, limit = Number.POSITIVE_INFINITY } = parts;
     this.#parts = parts;
     this.#documents = documentRowPrefix(bucketId);

@@ -6,7 +6,7 @@ import type { Key } from "../../base/key.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
-import type { BucketCheck } from "../../models/documents/check-bucket.ts";
+import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import type { CallContext } from "../sessions/call-context.ts";
@@ -19,7 +19,7 @@ import type {
   DeleteResult,
   DocumentCursor,
   ExplainRequest,
-  Explanation,
+  ExplainResult,
   FindAndModifyRequest,
   FindAndModifyResult,
   FindRequest,
@@ -29,7 +29,7 @@ import type {
   MaybePromise,
   UpdateRequest,
   UpdateResult,
-  VectorRequest,
+  VectorSearchRequest,
 } from "./documents-api.ts";
 
 export type DistinctRequest = FindRequest & { readonly path: string };
@@ -40,7 +40,7 @@ type Call<Request, Result> = (context: CallContext, request: Request) => MaybePr
 
 export interface DocumentCalls {
   readonly stats: Call<BucketRequest, BucketStats>;
-  readonly check: Call<BucketRequest, BucketCheck>;
+  readonly check: Call<BucketRequest, BucketCheckResult>;
   readonly insert: Call<InsertRequest, InsertResult>;
   readonly find: Call<FindRequest, DocumentCursor>;
   readonly scan: Call<ScanRequest, DocumentCursor>;
@@ -51,8 +51,8 @@ export interface DocumentCalls {
   readonly update: Call<UpdateRequest, UpdateResult>;
   readonly delete: Call<DeleteRequest, DeleteResult>;
   readonly findAndModify: Call<FindAndModifyRequest, FindAndModifyResult>;
-  readonly explain: Call<ExplainRequest, Explanation>;
-  readonly searchVectors: Call<VectorRequest, readonly VectorMatch[]>;
+  readonly explain: Call<ExplainRequest, ExplainResult>;
+  readonly searchVectors: Call<VectorSearchRequest, readonly VectorMatch[]>;
   readonly changeIndex: Call<BucketRequest & IndexChange, void>;
   /** Builds the indexes of an encoded bucket definition within the caller's transaction. */
   readonly fillIndexes: Call<FillIndexesRequest, void>;
@@ -62,9 +62,9 @@ export interface DocumentCalls {
  * The body of an atomic operation, which makes document calls in `context`. It may run more than
  * once.
  */
-export type AtomicWork<T> = (context: CallContext) => MaybePromise<T>;
+export type AtomicCallback<T> = (context: CallContext) => MaybePromise<T>;
 
-export interface BatchWork<T> {
+export interface BatchedWrites<T> {
   readonly run: () => MaybePromise<T>;
   /** Whether the client waits for the result. */
   readonly isAcknowledged: boolean;
@@ -75,8 +75,8 @@ export interface DocumentRouter {
   readonly calls: DocumentCalls;
   /** Methods without a comment are described in documents.ts. */
   whenDefined(): Promise<void> | undefined;
-  batching<T>(context: CallContext, work: BatchWork<T>): MaybePromise<T>;
-  atomically<T>(context: CallContext, bucket: string, work: AtomicWork<T>): MaybePromise<T>;
+  batching<T>(context: CallContext, work: BatchedWrites<T>): MaybePromise<T>;
+  atomically<T>(context: CallContext, bucket: string, work: AtomicCallback<T>): MaybePromise<T>;
   transactionsOf(session: Session): TransactionControl;
   creating<T>(context: CallContext, bucket: string, create: () => T): T;
   divide(bucket: Bucket, key: BsonDocument): Promise<void>;

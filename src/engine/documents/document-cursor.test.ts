@@ -7,7 +7,7 @@ import {
   numberedDocuments,
 } from "../../../test/support/documents-database.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { StepCursor } from "./document-cursor.ts";
+import { TimeSlicedCursor } from "./document-cursor.ts";
 
 test("a document that does not fit into a batch begins the next batch", async () => {
   const { engine, session, insert, cursor: cursorOf } = await documentsDatabase();
@@ -25,7 +25,7 @@ test("reading an evicted cursor throws the reason", async () => {
   await insert(...numberedDocuments(10));
   await session.settled();
   const cursor = cursorOf({ sort: documentOf({ a: 1 }) });
-  assert.ok(cursor instanceof StepCursor);
+  assert.ok(cursor instanceof TimeSlicedCursor);
   await cursor.next(5, 1_000);
   cursor.endWith(mqlError("CursorKilled", "Cursor was ended for other queries"));
   assert.equal(cursor.isExhausted, false);

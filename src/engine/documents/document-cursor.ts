@@ -1,19 +1,19 @@
-/** The general cursor, which collects the documents of a `StepReader` into batches. */
+/** The general cursor, which collects the documents of a `TimeSlicedReader` into batches. */
 import { toCronosError } from "../../base/errors.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
-import type { DocumentUsage, IdleCursor } from "./document-usage.ts";
+import type { QueryResourceTracker, IdleCursor } from "./document-usage.ts";
 import { andThen } from "./maybe-promise.ts";
-import type { StepReader } from "./step-reader.ts";
+import type { TimeSlicedReader } from "./step-reader.ts";
 
-export interface StepCursorOptions {
+export interface TimeSlicedCursorOptions {
   readonly limit?: number | undefined;
-  readonly use?: DocumentUsage | undefined;
+  readonly use?: QueryResourceTracker | undefined;
   /** The memory that the query holds. */
   readonly memory?: { readonly heldBytes: number } | undefined;
 }
 
-export class StepCursor implements DocumentCursor, IdleCursor {
-  readonly #reader: StepReader<Buffer>;
+export class TimeSlicedCursor implements DocumentCursor, IdleCursor {
+  readonly #reader: TimeSlicedReader<Buffer>;
   /**
    * The number of documents that the limit still allows. At 0 the cursor ends without reading
    * further.
@@ -21,14 +21,14 @@ export class StepCursor implements DocumentCursor, IdleCursor {
   #left: number;
   /** A document that was read but did not fit into the previous batch. */
   #ahead: Buffer | undefined;
-  readonly #options: StepCursorOptions;
+  readonly #options: TimeSlicedCursorOptions;
   /**
    * Why the cursor failed or was evicted. Later reads throw this error, so that a truncated result
    * never looks complete.
    */
   #reason: Error | undefined;
 
-  constructor(reader: StepReader<Buffer>, options: StepCursorOptions = {}) {
+  constructor(reader: TimeSlicedReader<Buffer>, options: TimeSlicedCursorOptions = {}) {
     this.#reader = reader;
     this.#options = options;
     this.#left = options.limit ?? Number.POSITIVE_INFINITY;

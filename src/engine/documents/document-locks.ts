@@ -9,7 +9,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { bucketRulesOf } from "../../models/documents/bucket-rules.ts";
+import { compiledBucketOf } from "../../models/documents/bucket-rules.ts";
 import { idKeyOf } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -180,7 +180,7 @@ export class DocumentLocks {
 
 function uniqueKeysOf(bucket: Bucket, document: Buffer | undefined): readonly Key[] {
   if (document === undefined) return [];
-  return bucketRulesOf(bucket)
+  return compiledBucketOf(bucket)
     .indexes.filter(({ index }) => index.isUnique)
     .flatMap((rules) => {
       return rules.storedKeysOf(document).map((key) => indexEntryPrefix(rules.index.id) + key);

@@ -12,9 +12,9 @@ import { invertRanges, keyRangesOf } from "../../models/documents/plan/key-range
 import { indexEntryPrefix, idKeyOffset } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { DocumentUsage } from "./document-usage.ts";
-import type { IndexBuilderParts } from "./index-builder.ts";
-import type { WriteReceipts } from "./write-receipts.ts";
+import type { QueryResourceTracker } from "./document-usage.ts";
+import type { IndexBuilderDependencies } from "./index-builder.ts";
+import type { RetryableWriteStore } from "./write-receipts.ts";
 
 /** The interval between checks, which determines how late an expired document is deleted. */
 const CHECK_MS = 1_000;
@@ -35,10 +35,10 @@ const PRUNE_CHECKS = 60;
  */
 const RECEIPT_CHECKS = 300;
 
-export interface DocumentMaintenanceParts extends IndexBuilderParts {
+export interface DocumentMaintenanceDependencies extends IndexBuilderDependencies {
   readonly changes: ChangeLog;
-  readonly receipts: WriteReceipts;
-  readonly use: DocumentUsage;
+  readonly receipts: RetryableWriteStore;
+  readonly use: QueryResourceTracker;
   readonly isDiskFull: () => boolean;
 }
 
@@ -48,7 +48,7 @@ interface Expiring {
 }
 
 export class DocumentMaintenance {
-  readonly #parts: DocumentMaintenanceParts;
+  readonly #parts: DocumentMaintenanceDependencies;
   #expiring: readonly Expiring[] | undefined;
   #timer: Timer | undefined;
   #running: Promise<void> = Promise.resolve();
@@ -58,7 +58,7 @@ export class DocumentMaintenance {
   #isClosed = false;
   #warned: string | undefined;
 
-  constructor(parts: DocumentMaintenanceParts) {
+  constructor(parts: DocumentMaintenanceDependencies) {
     this.#parts = parts;
   }
 

@@ -4,13 +4,13 @@ import { drainCursor, documentOf } from "../../../test/support/documents-fixture
 import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { noMetrics } from "../common/metrics.ts";
-import { DocumentUsage, CURSOR_EVICTION_IDLE_MS } from "./document-usage.ts";
+import { QueryResourceTracker, CURSOR_EVICTION_IDLE_MS } from "./document-usage.ts";
 
 test("an idle cursor is evicted when other queries need its memory", async () => {
   const clock = new SimulatedClock();
   let end: (() => boolean) | undefined;
   const memory = { hold: () => {}, release: () => {}, onFull: (run: () => boolean) => (end = run) };
-  const use = new DocumentUsage({ clock, memory });
+  const use = new QueryResourceTracker({ clock, memory });
   const ended: string[] = [];
   const cursor = (name: string, heldBytes: number) => {
     return { heldBytes, endWith: ({ message }: Error) => ended.push(`${name}: ${message}`) };
@@ -62,7 +62,7 @@ test("a stage may hold half of the memory of all queries, and at least 100 MB", 
   const memory = { hold: () => {}, release: () => {} };
   const shares = [10, 512, 4096, 0].map((megabytes) => {
     const settings = { queryMemoryBytes: megabytes * 2 ** 20 };
-    const use = new DocumentUsage({ clock: new SimulatedClock(), memory, settings });
+    const use = new QueryResourceTracker({ clock: new SimulatedClock(), memory, settings });
     return Number(use.memoryOfCursor()?.stageBytesMax) / 2 ** 20;
   });
   assert.deepEqual(shares, [100, 256, 2048, Number.POSITIVE_INFINITY]);

@@ -31,7 +31,7 @@ export interface IdleCursor {
   endWith(reason: Error): void;
 }
 
-export interface DocumentUsageParts {
+export interface QueryResourceTrackerDependencies {
   readonly clock: Clock;
   /** The shared query memory, which buffered results count against. */
   readonly memory?: (SharedMemoryBudget & { readonly held?: number }) | undefined;
@@ -40,21 +40,27 @@ export interface DocumentUsageParts {
   readonly metrics?: EngineMetrics | undefined;
 }
 
-export class DocumentUsage {
+export class QueryResourceTracker {
   /** Counters that all reads increment directly, because they do so on their hottest path. */
   readonly examined: ReadCounts = { keys: 0, documents: 0 };
   readonly metrics: EngineMetrics;
   /** The open change feeds. */
   readonly watches = new Set<{ readonly nextNumber: number }>();
   readonly #clock: Clock;
-  readonly #memory: DocumentUsageParts["memory"];
+  readonly #memory: QueryResourceTrackerDependencies["memory"];
   readonly #spillFiles: SpillFiles | undefined;
   #stageBytesMax = STAGE_BYTES_MAX;
   #spilling: SpillSettings | undefined;
   /** The idle cursors, oldest first, with the monotonic time of their last read. */
   readonly #idleCursors = new Map<IdleCursor, number>();
 
-  constructor({ clock, memory, spillFiles, settings, metrics = noMetrics }: DocumentUsageParts) {
+  constructor({
+    clock,
+    memory,
+    spillFiles,
+    settings,
+    metrics = noMetrics,
+  }: QueryResourceTrackerDependencies) {
     this.#clock = clock;
     this.#memory = memory;
     this.#spillFiles = spillFiles;

@@ -148,7 +148,7 @@ export interface FailedStatement {
  * is applied once, and retries get the same result for half an hour. Only single-document writes
  * are retryable.
  */
-export interface Once extends RetryableWriteId {
+export interface RetryableWriteAttempt extends RetryableWriteId {
   /**
    * Whether this may be a retry. If false, the command number is new, so no stored result of an
    * earlier attempt is looked up.
@@ -159,7 +159,7 @@ export interface Once extends RetryableWriteId {
 export interface InsertRequest extends Pick<BucketRequest, "bucket" | "newIds"> {
   readonly documents: readonly Buffer[];
   /** Makes the insert retryable. Each document counts as one statement. */
-  readonly once?: Once | undefined;
+  readonly once?: RetryableWriteAttempt | undefined;
   /** The positions of these documents in the original insert, if it was split among shards. */
   readonly positions?: readonly number[] | undefined;
   /** Whether to stop at the first document that fails. Default: true. */
@@ -226,7 +226,7 @@ export interface DeleteRequest extends BucketRequest {
   readonly isMulti: boolean;
   /** Restricts the request to documents with these ids. */
   readonly ids?: readonly BsonValue[] | undefined;
-  readonly once?: Once | undefined;
+  readonly once?: RetryableWriteAttempt | undefined;
 }
 
 export interface DeleteResult extends ListedResult {
@@ -236,12 +236,12 @@ export interface DeleteResult extends ListedResult {
 }
 
 /** An update or a delete. */
-export interface ModifyRequest extends Omit<UpdateRequest, "update"> {
+export interface UpdateOrDeleteRequest extends Omit<UpdateRequest, "update"> {
   /** The update to apply. If omitted, the documents are deleted. */
   readonly update?: UpdateRequest["update"] | undefined;
 }
 
-export interface FindAndModifyRequest extends Omit<ModifyRequest, "isMulti"> {
+export interface FindAndModifyRequest extends Omit<UpdateOrDeleteRequest, "isMulti"> {
   readonly projection?: BsonDocument | undefined;
   /** Whether to return the document as it is after the change instead of before. */
   readonly returnsNew?: boolean | undefined;
@@ -255,7 +255,7 @@ export interface FindAndModifyResult {
   readonly isRepeated?: boolean | undefined;
 }
 
-export interface VectorRequest extends BucketRequest {
+export interface VectorSearchRequest extends BucketRequest {
   /** The field, which must have a vector index. */
   readonly field: string;
   /** The name of the vector index, as given in $vectorSearch. */
@@ -332,7 +332,7 @@ export type ExplainRequest = (FindRequest | AggregateRequest) & {
   readonly distinctPath?: string | undefined;
 };
 
-export interface Explanation {
+export interface ExplainResult {
   /** The chosen plan, in the format of MongoDB's explain command. */
   readonly winningPlan: BsonDocument;
   readonly rejectedPlans: BsonArray;

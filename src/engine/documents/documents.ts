@@ -14,7 +14,7 @@
  */
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { ChangeLog } from "../../models/documents/change-log.ts";
-import type { BucketCheck } from "../../models/documents/check-bucket.ts";
+import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import { checkLayout } from "../../models/documents/placement-rules.ts";
 import type { RetryableWriteId } from "../../models/documents/receipts.ts";
 import { bucketDefinitionRange, readBucketKey } from "../../models/documents/rows.ts";
@@ -31,9 +31,14 @@ import type { Session, TransactionControl } from "../sessions/session.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import { BucketDefinitions } from "./bucket-definitions.ts";
 import { Buckets } from "./buckets.ts";
-import { BucketFeed, ChangeSignal, watchedScopeOf } from "./change-feeds.ts";
-import type { AtomicWork, BatchWork, DocumentCalls, DocumentRouter } from "./document-calls.ts";
-import type { DocumentUsageParts } from "./document-usage.ts";
+import { BucketChangeFeed, ChangeSignal, watchedScopeOf } from "./change-feeds.ts";
+import type {
+  AtomicCallback,
+  BatchedWrites,
+  DocumentCalls,
+  DocumentRouter,
+} from "./document-calls.ts";
+import type { QueryResourceTrackerDependencies } from "./document-usage.ts";
 import type {
   AggregateRequest,
   BucketOptions,
@@ -43,7 +48,7 @@ import type {
   DeleteResult,
   DocumentCursor,
   ExplainRequest,
-  Explanation,
+  ExplainResult,
   FindAndModifyRequest,
   FindAndModifyResult,
   FindRequest,
@@ -55,15 +60,15 @@ import type {
   MaybePromise,
   UpdateRequest,
   UpdateResult,
-  VectorRequest,
+  VectorSearchRequest,
   WatchRequest,
 } from "./documents-api.ts";
-import { DocumentUsage } from "./document-usage.ts";
+import { QueryResourceTracker } from "./document-usage.ts";
 import { DocumentMaintenance } from "./document-maintenance.ts";
 import { IndexBuilder } from "./index-builder.ts";
 import type { CreateIndexesRequest, CreatedIndexes } from "./index-definitions.ts";
 import { IndexRebuilds } from "./index-rebuilds.ts";
-import { localDocumentCalls } from "./local-calls.ts";
+import { createLocalDocumentCalls } from "./local-calls.ts";
 import { VectorIndexCache } from "./vector-index-cache.ts";
 import { startIndexBuilds, createIndexes, dropIndexes, listIndexes } from "./index-definitions.ts";
 import { andThen, expectSync } from "./maybe-promise.ts";
@@ -74,10 +79,10 @@ import {
   countAsAggregation,
   isNotSupportedOnView,
 } from "./views.ts";
-import { WriteReceipts } from "./write-receipts.ts";
+import { RetryableWriteStore } from "./write-receipts.ts";
 import { dropUnfinishedOutBuckets } from "./write-results.ts";
 
-export interface DocumentsParts extends DocumentUsageParts {
+export interface DocumentsDependencies extends QueryResourceTrackerDependencies {
   readonly shard: Shard;
   readonly log: { readonly headTime: number };
   readonly random: Random;
@@ -93,23 +98,23 @@ export class Documents extends BucketDefinitions {
   readonly #rebuilds: IndexRebuilds;
   readonly #maintenance: DocumentMaintenance;
 
-  constructor(given: DocumentsParts) {
+  constructor(given: DocumentsDependencies) {
     const signal = new ChangeSignal();
     const changes = new ChangeLog(signal.wake);
     const images = new VectorIndexCache(given);
     const onChanged = (): void => this.#maintenance.changed();
-    const use = new DocumentUsage(given);
+    const use = new QueryResourceTracker(given);
     const isDiskFull = (): boolean => given.shard.cause?.code === "DISK_FULL";
     const hooks = { onChanged, isDiskFull, onWritten: () => this.#maintenance.written() };
     const buckets = new Buckets({ ...given, ...hooks, changes, images, use });
     super(buckets);
     buckets.shard = readShardIdentity(given.shard.tip)?.shard ?? 0;
-    const receipts = new WriteReceipts(given.shard, onChanged);
+    const receipts = new RetryableWriteStore(given.shard, onChanged);
     const parts = { ...given, signal, changes, buckets, images, receipts, use, isDiskFull };
     const builder = new IndexBuilder(parts);
     this.#parts = { ...parts, builder };
     this.#rebuilds = new IndexRebuilds(parts, builder);
-    this.#calls = this.#localCalls = localDocumentCalls(this.#parts, this.#rebuilds);
+    this.#calls = this.#localCalls = createLocalDocumentCalls(this.#parts, this.#rebuilds);
     this.#maintenance = new DocumentMaintenance(parts);
     const rebuild = (tip: ReadView): void => {
       changes.rebuild(tip, given.log.headTime);
@@ -242,7 +247,7 @@ export class Documents extends BucketDefinitions {
   }
 
   /** Like CallContext.atomically(), for calls on one bucket that may be on other shards. */
-  atomically<T>(context: CallContext, bucket: string, work: AtomicWork<T>): MaybePromise<T> {
+  atomically<T>(context: CallContext, bucket: string, work: AtomicCallback<T>): MaybePromise<T> {
     const { router } = this.#parts.buckets;
     if (router !== undefined) return router.atomically(context, bucket, work);
     return context.atomically(() => expectSync(work(context)));
@@ -251,7 +256,7 @@ export class Documents extends BucketDefinitions {
   /**
    * Runs a sequence of writes in which no write waits for the previous write's fsync on any shard.
    */
-  batching<T>(context: CallContext, work: BatchWork<T>): MaybePromise<T> {
+  batching<T>(context: CallContext, work: BatchedWrites<T>): MaybePromise<T> {
     const { router } = this.#parts.buckets;
     if (router === undefined || context.transaction !== undefined) return work.run();
     return router.batching(context, work);
@@ -273,7 +278,7 @@ export class Documents extends BucketDefinitions {
    * Verifies a bucket by reading all its documents and index entries. Throws NamespaceNotFound if
    * it does not exist.
    */
-  check(context: CallContext, bucket: string, maxTimeMs?: number): MaybePromise<BucketCheck> {
+  check(context: CallContext, bucket: string, maxTimeMs?: number): MaybePromise<BucketCheckResult> {
     return this.#calls.check(context, { bucket, maxTimeMs });
   }
 
@@ -397,7 +402,7 @@ export class Documents extends BucketDefinitions {
     return this.#parts.receipts.drop(sessions);
   }
 
-  explain(context: CallContext, request: ExplainRequest): MaybePromise<Explanation> {
+  explain(context: CallContext, request: ExplainRequest): MaybePromise<ExplainResult> {
     try {
       return this.#calls.explain(context, request);
     } catch (error) {
@@ -414,7 +419,7 @@ export class Documents extends BucketDefinitions {
    */
   searchVectors(
     context: CallContext,
-    request: VectorRequest,
+    request: VectorSearchRequest,
   ): MaybePromise<readonly VectorMatch[]> {
     return this.#calls.searchVectors(context, request);
   }
@@ -431,12 +436,13 @@ export class Documents extends BucketDefinitions {
   /** Like watch(), for a feed that may start before its scope was first watched. */
   watchWithRecent(context: CallContext, request: WatchRequest): MaybePromise<ChangeFeed> {
     const begun = this.#parts.buckets.router?.beginWatch(watchedScopeOf(context, request));
-    const open = (first?: number) => new BucketFeed(this.#parts, context, { ...request, first });
+    const open = (first?: number) =>
+      new BucketChangeFeed(this.#parts, context, { ...request, first });
     return begun === undefined ? open() : begun.then(open);
   }
 
   /** Opens a change feed at the request's start position, which defaults to now. */
   watch(context: CallContext, request: WatchRequest): ChangeFeed {
-    return new BucketFeed(this.#parts, context, request);
+    return new BucketChangeFeed(this.#parts, context, request);
   }
 }

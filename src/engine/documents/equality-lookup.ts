@@ -6,7 +6,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { equalityPlans } from "../../models/documents/plan/direct-plan.ts";
-import type { DirectPlan } from "../../models/documents/plan/direct-plan.ts";
+import type { SingleRangePlan } from "../../models/documents/plan/direct-plan.ts";
 import { documentRowPrefix, idKeyOffset } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { DocumentCursor } from "./documents-api.ts";
@@ -33,7 +33,7 @@ export function tryEqualityLookup(
   return undefined;
 }
 
-function candidatesOf(view: ReadView, bucket: Bucket, plan: DirectPlan): Buffer[] | undefined {
+function candidatesOf(view: ReadView, bucket: Bucket, plan: SingleRangePlan): Buffer[] | undefined {
   const rows = plan.index === undefined ? [plan.start] : [];
   if (plan.index !== undefined) {
     const limit = plan.isOne === true ? 1 : FEW_DOCUMENTS + 1;

@@ -5,25 +5,25 @@ import type { Plan } from "../../models/documents/plan/choose-plan.ts";
 import { sourceOfAccessPath } from "../../models/documents/plan/find-sources.ts";
 import { isInSortOrder } from "../../models/documents/plan/source.ts";
 import type { CandidateSource } from "../../models/documents/plan/source.ts";
-import { isTextKey } from "../../models/documents/text-definition.ts";
+import { isTextKeyPattern } from "../../models/documents/text-definition.ts";
 import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import { compileAggregate, isCountOnlyPipeline } from "./aggregate-documents.ts";
-import type { ExplainRequest, Explanation, MaybePromise } from "./documents-api.ts";
-import { findVectorSearchIndex, vectorResults } from "./find-vectors.ts";
-import type { VectorStageContext, VectorParts } from "./find-vectors.ts";
+import type { ExplainRequest, ExplainResult, MaybePromise } from "./documents-api.ts";
+import { findVectorSearchIndex, runVectorSearchStage } from "./find-vectors.ts";
+import type { VectorStageContext, VectorSearchDependencies } from "./find-vectors.ts";
 import { compileRead } from "./read-documents.ts";
-import type { DocumentReadParts } from "./read-documents.ts";
+import type { DocumentReadDependencies } from "./read-documents.ts";
 import { DocumentSelection } from "./selection.ts";
-import { StepReader } from "./step-reader.ts";
+import { TimeSlicedReader } from "./step-reader.ts";
 
 export function explainDocumentQuery(
-  parts: DocumentReadParts,
+  parts: DocumentReadDependencies,
   context: CallContext,
   request: ExplainRequest,
-): MaybePromise<Explanation> {
+): MaybePromise<ExplainResult> {
   const memory = parts.use?.memoryOfCursor(request.allowDiskUse) ?? parts.memory;
   // Omit the shared usage tracker (`use`), so that this query counts its examined keys and
   // documents separately from other queries.
@@ -40,11 +40,11 @@ export function explainDocumentQuery(
   const began = clock.monotonic();
   let documentsReturned = 0;
   const open = (view: ReadView): Steps<unknown> => {
-    if (vectors !== undefined) return vectorResults(view, vectors.query, vectors);
+    if (vectors !== undefined) return runVectorSearchStage(view, vectors.query, vectors);
     if (distinctPath !== undefined) return selection.withDistinct(view, distinctPath);
     return isCount ? selection.matches(view) : selection.documents(view);
   };
-  const reader = new StepReader<Buffer>({ ...parts, context, open });
+  const reader = new TimeSlicedReader<Buffer>({ ...parts, context, open });
   const reading = reader.read({
     take: () => {
       documentsReturned++;
@@ -52,7 +52,7 @@ export function explainDocumentQuery(
     },
     clear: () => (documentsReturned = 0),
   });
-  const result = (): Explanation => ({
+  const result = (): ExplainResult => ({
     ...plans,
     keysExamined: selection.counts.keys,
     documentsExamined: selection.counts.documents,
@@ -74,7 +74,11 @@ interface Query {
   readonly vectors?: VectorStageContext & { readonly query: VectorQuery };
 }
 
-function queryOf(parts: VectorParts, context: CallContext, request: ExplainRequest): Query {
+function queryOf(
+  parts: VectorSearchDependencies,
+  context: CallContext,
+  request: ExplainRequest,
+): Query {
   if (!("pipeline" in request)) {
     const { selection } = compileRead(parts, context, request);
     return { selection, asked: request, isCount: request.isCount === true };
@@ -97,7 +101,7 @@ function queryOf(parts: VectorParts, context: CallContext, request: ExplainReque
   return { selection, asked: start, isCount: isCountOnlyPipeline(pipeline) };
 }
 
-function findPlans({ selection, asked }: Query, view: ReadView): Explanation {
+function findPlans({ selection, asked }: Query, view: ReadView): ExplainResult {
   const { winner, rejectedPlans, isSorted } = readStages(selection, selection.plan(), view);
   let winningPlan = winner;
   if (asked.sort !== undefined && selection.order !== undefined && !isSorted) {
@@ -112,8 +116,8 @@ function findPlans({ selection, asked }: Query, view: ReadView): Explanation {
 
 function vectorPlans(
   { query, bucket }: NonNullable<Query["vectors"]>,
-  ofFilter: Explanation,
-): Explanation {
+  ofFilter: ExplainResult,
+): ExplainResult {
   const { index: indexName, field: path, count: limit, filter } = query;
   const isThere = bucket !== undefined && findVectorSearchIndex(bucket, query) !== undefined;
   const input = filter === undefined ? {} : { filter, inputStage: ofFilter.winningPlan };
@@ -121,7 +125,7 @@ function vectorPlans(
   return { winningPlan: isThere ? search : stage("EOF"), rejectedPlans: [] };
 }
 
-function countPlans({ selection }: Query, view: ReadView): Explanation {
+function countPlans({ selection }: Query, view: ReadView): ExplainResult {
   const count = selection.countPlan();
   if (count.kind === "figures") {
     return { winningPlan: stage("RECORD_STORE_FAST_COUNT"), rejectedPlans: [] };
@@ -134,7 +138,7 @@ function countPlans({ selection }: Query, view: ReadView): Explanation {
   return { winningPlan: stage("COUNT", { inputStage }), rejectedPlans };
 }
 
-function distinctPlans({ selection }: Query, path: string): Explanation | undefined {
+function distinctPlans({ selection }: Query, path: string): ExplainResult | undefined {
   const plan = selection.distinctPlan(path);
   if (plan === undefined) return undefined;
   const inputStage = stage("DISTINCT_SCAN", indexFields(plan.path));
@@ -203,7 +207,7 @@ function pathStages(path: AccessPath): BsonDocument {
   const inputStage = stage("IXSCAN", { ...indexFields(path), direction });
   const fetch = stage("FETCH", { inputStage });
   const index = path.rules?.index;
-  if (index === undefined || !isTextKey(index.key)) return fetch;
+  if (index === undefined || !isTextKeyPattern(index.key)) return fetch;
   return stage("TEXT_MATCH", { indexName: index.name, inputStage: fetch });
 }
 

@@ -15,25 +15,27 @@ import { searchIndexNameOf, vectorIndexOf } from "../../models/documents/vector/
 import type { VectorDefinition } from "../../models/documents/vector/vector-index.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { MaybePromise, VectorRequest } from "./documents-api.ts";
-import type { DocumentReadParts } from "./read-documents.ts";
-import { queryContext, DocumentSelection } from "./selection.ts";
+import type { MaybePromise, VectorSearchRequest } from "./documents-api.ts";
+import type { DocumentReadDependencies } from "./read-documents.ts";
+import { createQueryContext, DocumentSelection } from "./selection.ts";
 import type { SelectionContext } from "./selection.ts";
-import { StepReader } from "./step-reader.ts";
+import { TimeSlicedReader } from "./step-reader.ts";
 import type { VectorIndexCache } from "./vector-index-cache.ts";
 
-export type VectorParts = DocumentReadParts & { readonly images?: VectorIndexCache | undefined };
+export type VectorSearchDependencies = DocumentReadDependencies & {
+  readonly images?: VectorIndexCache | undefined;
+};
 
 /** The maximum total size of the documents that one search returns. */
 const RESULT_BYTES_MAX = 256 * 1024 * 1024;
 
 export function findVectors(
-  parts: VectorParts,
+  parts: VectorSearchDependencies,
   context: CallContext,
-  request: VectorRequest,
+  request: VectorSearchRequest,
 ): MaybePromise<readonly VectorMatch[]> {
   const bucket = parts.buckets.get(context.view(), context, request.bucket);
-  const environment = queryContext(parts, bucket, request);
+  const environment = createQueryContext(parts, bucket, request);
   const { field, index } = request;
   const chosen =
     index === undefined
@@ -47,7 +49,7 @@ export function findVectors(
     : undefined;
   let found: VectorMatch[] = [];
   let bytes = 0;
-  const reader = new StepReader<VectorMatch>({
+  const reader = new TimeSlicedReader<VectorMatch>({
     ...parts,
     context,
     open: (view) =>
@@ -86,7 +88,7 @@ export interface VectorStageContext {
 }
 
 /** Yields the results of $vectorSearch as the input of the remaining pipeline. */
-export function* vectorResults(
+export function* runVectorSearchStage(
   view: ReadView,
   query: VectorQuery,
   { bucket, environment, current }: VectorStageContext,
@@ -125,7 +127,7 @@ interface VectorIndex {
 
 function searchIn(
   place: VectorIndex & { readonly bucket: Bucket; readonly environment: SelectionContext },
-  query: Pick<VectorRequest, "vector" | "count" | "filter" | "scoreMin" | "candidatesMax">,
+  query: Pick<VectorSearchRequest, "vector" | "count" | "filter" | "scoreMin" | "candidatesMax">,
 ): VectorSearch {
   const { bucket, environment, index, definition } = place;
   const { vector, count, scoreMin = Number.NEGATIVE_INFINITY, filter, candidatesMax } = query;

@@ -17,13 +17,13 @@ import { isOnlyOnShard } from "../../models/documents/placement.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
 import { withBuildOutcome, hasIndexEntries, withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { dropBuildRows, dropIndexEntries } from "../../models/documents/catalog.ts";
-import { IndexFill } from "../../models/documents/index-fill.ts";
-import type { IndexFillSlice } from "../../models/documents/index-fill.ts";
+import { dropIndexBuildRows, dropIndexEntries } from "../../models/documents/catalog.ts";
+import { IndexBackfillBatch } from "../../models/documents/index-fill.ts";
+import type { IndexBackfillTimeSlice } from "../../models/documents/index-fill.ts";
 import {
   dropStaleEntries,
   hasDuplicates,
-  lacksUniqueEntries,
+  isIncompleteUniqueIndex,
   indexBuildPosition,
 } from "../../models/documents/rebuilt-index.ts";
 import {
@@ -39,8 +39,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import { isDocumentError } from "./insert-documents.ts";
-import type { DocumentWriteParts } from "./insert-documents.ts";
-import { SLICE_MS } from "./step-reader.ts";
+import type { DocumentWriteDependencies } from "./insert-documents.ts";
+import { QUERY_TIME_SLICE_MS } from "./step-reader.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 
 /** The retry delay after a transient failure, such as a full disk. */
@@ -54,7 +54,7 @@ const HAS_DUPLICATES =
   "duplicates are refused. Change or delete the extra ones " +
   "(see docs/operations/upgrading.md). The first is";
 
-export interface IndexBuilderParts extends DocumentWriteParts {
+export interface IndexBuilderDependencies extends DocumentWriteDependencies {
   readonly namespaceName: (id: number) => string | undefined;
   readonly warn: (message: string) => void;
 }
@@ -80,16 +80,16 @@ interface BuildTarget {
 }
 
 export class IndexBuilder {
-  readonly #parts: IndexBuilderParts;
+  readonly #parts: IndexBuilderDependencies;
   readonly #builds = new Map<number, Build>();
   /** The batches in progress, by index id. */
-  readonly #fills = new Map<number, IndexFill>();
+  readonly #fills = new Map<number, IndexBackfillBatch>();
   /** Functions that end the pending retry delays early. */
   readonly #pauses = new Set<() => void>();
   #warned: string | undefined;
   #isClosed = false;
 
-  constructor(parts: IndexBuilderParts) {
+  constructor(parts: IndexBuilderDependencies) {
     this.#parts = parts;
   }
 
@@ -175,7 +175,7 @@ export class IndexBuilder {
         if (state === "failed") throw mqlError("CannotCreateIndex", error);
         name = place.bucket;
         if (place.isDone) return await shard.tipDurable();
-        if (!lacksUniqueEntries(shard.tip, place.index)) this.#notifyFilled(indexId);
+        if (!isIncompleteUniqueIndex(shard.tip, place.index)) this.#notifyFilled(indexId);
       } catch (error) {
         if (error instanceof RowsLockedError) {
           locked.push(error);
@@ -268,7 +268,7 @@ export class IndexBuilder {
   #advance(tx: Transaction, place: BuildTarget): string | undefined {
     const { bucket, index } = place;
     const { clock, buckets } = this.#parts;
-    const deadline = clock.monotonic() + SLICE_MS;
+    const deadline = clock.monotonic() + QUERY_TIME_SLICE_MS;
     const isOver = (): boolean => clock.monotonic() > deadline;
     const head = documentRowPrefix(bucket.id);
     const reached =
@@ -297,12 +297,12 @@ export class IndexBuilder {
   #fill(
     tx: Transaction,
     { bucket, index, reached }: BuildTarget & { readonly reached: string | undefined },
-    slice: Omit<IndexFillSlice, "bytesMax">,
+    slice: Omit<IndexBackfillTimeSlice, "bytesMax">,
   ): string | undefined {
     let fill = this.#fills.get(index.id);
     if (fill === undefined || fill.isDone || !fill.isCurrent(tx, reached)) {
       const before = fill?.isDone === true ? fill : undefined;
-      fill = new IndexFill({ bucketId: bucket.id, indexId: index.id, reached }, before);
+      fill = new IndexBackfillBatch({ bucketId: bucket.id, indexId: index.id, reached }, before);
       this.#fills.set(index.id, fill);
     }
     fill.advance(tx, { ...slice, bytesMax: BATCH_BYTES / this.#builds.size });
@@ -344,7 +344,7 @@ function wasInUse(index: Index): boolean {
 
 /** Marks an index as ready after all its entries have been added. */
 export function finishIndexBuild(
-  { buckets }: DocumentWriteParts,
+  { buckets }: DocumentWriteDependencies,
   tx: Transaction,
   place: BuildTarget & {
     readonly namespace: SessionNamespace;
@@ -357,7 +357,7 @@ export function finishIndexBuild(
   const index = bucket.indexes.find(({ id }) => id === place.index.id) as Index;
   const ready = withBuildOutcome(index, "ready", place.duplicate);
   catalog.save(tx, withIndex(bucket, ready));
-  dropBuildRows(tx, index.id);
+  dropIndexBuildRows(tx, index.id);
   if (wasInUse(index) || searchIndexNameOf(index) !== undefined) return;
   const target = { namespace: place.namespace, bucket };
   buckets.recordDefinitionChange(tx, target, { kind: "createIndexes", is: { index: ready } });

@@ -9,7 +9,7 @@ import { withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { checkUniqueOption } from "../../models/documents/define-index.ts";
 import { findDuplicates } from "../../models/documents/find-duplicates.ts";
-import type { Duplicate } from "../../models/documents/find-duplicates.ts";
+import type { DuplicateKeyDocument } from "../../models/documents/find-duplicates.ts";
 import { hasDuplicates } from "../../models/documents/rebuilt-index.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -17,8 +17,8 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { IndexChange, MaybePromise } from "./documents-api.ts";
 import { requireIndex } from "./index-definitions.ts";
-import type { DocumentWriteParts } from "./insert-documents.ts";
-import { StepReader } from "./step-reader.ts";
+import type { DocumentWriteDependencies } from "./insert-documents.ts";
+import { TimeSlicedReader } from "./step-reader.ts";
 import type { ReadDecision } from "./step-reader.ts";
 
 /**
@@ -33,15 +33,15 @@ interface IndexInBucket {
   readonly index: Index;
 }
 
-export class IndexChanges {
-  readonly #parts: DocumentWriteParts;
+export class IndexOptionUpdater {
+  readonly #parts: DocumentWriteDependencies;
   /**
    * The ids of the indexes that are being scanned for duplicates. They must keep rejecting new
    * duplicates until the scan ends.
    */
   readonly #searched = new Set<number>();
 
-  constructor(parts: DocumentWriteParts) {
+  constructor(parts: DocumentWriteDependencies) {
     this.#parts = parts;
   }
 
@@ -91,7 +91,7 @@ export class IndexChanges {
     const open = (view: ReadView) => findDuplicates(view, place);
     let groups: BsonValue[][] = [];
     let bytes = 0;
-    const take = ({ id, isFirst }: Duplicate): ReadDecision => {
+    const take = ({ id, isFirst }: DuplicateKeyDocument): ReadDecision => {
       if (isFirst) groups.push([]);
       const { at, end } = encodeValue(id);
       bytes += end - at + LISTED_ID_BYTES;
@@ -103,7 +103,10 @@ export class IndexChanges {
       groups = [];
       bytes = 0;
     };
-    await new StepReader<Duplicate>({ ...this.#parts, context, open }).read({ take, clear });
+    await new TimeSlicedReader<DuplicateKeyDocument>({ ...this.#parts, context, open }).read({
+      take,
+      clear,
+    });
     if (groups.length === 0) return;
     const violations = groups.map((ids): BsonDocument => new Map([["ids", ids]]));
     const text =

@@ -48,9 +48,9 @@ import { finishIndexBuild, withoutIndex } from "./index-builder.ts";
 import { withConflictChecks } from "./buckets.ts";
 import type { IndexBuilder } from "./index-builder.ts";
 import { isDocumentError } from "./insert-documents.ts";
-import type { DocumentWriteParts } from "./insert-documents.ts";
+import type { DocumentWriteDependencies } from "./insert-documents.ts";
 
-export interface IndexParts extends DocumentWriteParts {
+export interface IndexDependencies extends DocumentWriteDependencies {
   readonly builder: IndexBuilder;
 }
 
@@ -65,7 +65,7 @@ export interface CreatedIndexes {
  * are dropped.
  */
 export function createIndexes(
-  parts: IndexParts,
+  parts: IndexDependencies,
   context: CallContext,
   { bucket, indexes, maxTimeMs }: CreateIndexesRequest,
 ): MaybePromise<CreatedIndexes> {
@@ -80,7 +80,7 @@ export function createIndexes(
  * index is kept in the state "failed".
  */
 export function startIndexBuilds(
-  parts: IndexParts,
+  parts: IndexDependencies,
   context: CallContext,
   { bucket, indexes }: CreateIndexesRequest,
 ): MaybePromise<void> {
@@ -106,7 +106,11 @@ interface Builds extends Pick<CreateIndexesRequest, "bucket" | "maxTimeMs" | "ke
   readonly added: readonly number[];
 }
 
-async function build(parts: IndexParts, context: CallContext, builds: Builds): Promise<void> {
+async function build(
+  parts: IndexDependencies,
+  context: CallContext,
+  builds: Builds,
+): Promise<void> {
   const { ids, added, bucket, maxTimeMs } = builds;
   await context.settled();
   let timer: Timer | undefined;
@@ -133,7 +137,7 @@ async function build(parts: IndexParts, context: CallContext, builds: Builds): P
 
 /** Builds the indexes of a small bucket on its shards, within the call's transaction. */
 async function buildInTransaction(
-  parts: IndexParts,
+  parts: IndexDependencies,
   context: CallContext,
   builds: Builds,
 ): Promise<void> {
@@ -165,7 +169,7 @@ async function buildInTransaction(
 
 /** Performs one shard's part of buildInTransaction(). */
 export function fillIndexes(
-  parts: DocumentWriteParts,
+  parts: DocumentWriteDependencies,
   context: CallContext,
   request: FillIndexesRequest,
 ): void {
@@ -201,7 +205,7 @@ export interface CreateIndexesRequest {
  * the indexes that remain to be built.
  */
 function addIndexes(
-  parts: IndexParts,
+  parts: IndexDependencies,
   context: CallContext,
   { bucket: name, indexes, keepsFailed = false }: CreateIndexesRequest,
 ): CreatedIndexes & Pick<Builds, "ids" | "added"> {
@@ -292,7 +296,7 @@ interface NewIndex {
   readonly index: Index;
 }
 
-function buildOrFail(parts: IndexParts, tx: Transaction, place: NewIndex): void {
+function buildOrFail(parts: IndexDependencies, tx: Transaction, place: NewIndex): void {
   try {
     tx.savepoint(() => buildSynchronously(parts, tx, place));
   } catch (error) {
@@ -304,14 +308,18 @@ function buildOrFail(parts: IndexParts, tx: Transaction, place: NewIndex): void 
   }
 }
 
-function buildSynchronously(parts: IndexParts, tx: Transaction, place: NewIndex): void {
+function buildSynchronously(parts: IndexDependencies, tx: Transaction, place: NewIndex): void {
   const { namespace, name, index } = place;
   const bucket = parts.buckets.findIn(tx, namespace, name) as Bucket;
   if (readsDocuments(index)) addAllEntries(parts, tx, place);
   finishIndexBuild(parts, tx, { namespace, bucket, index });
 }
 
-function addAllEntries({ buckets }: DocumentWriteParts, tx: Transaction, place: NewIndex): void {
+function addAllEntries(
+  { buckets }: DocumentWriteDependencies,
+  tx: Transaction,
+  place: NewIndex,
+): void {
   const { namespace, name, index } = place;
   const bucket = buckets.findIn(tx, namespace, name) as Bucket;
   buckets.write(tx, { namespace, bucket }, (writer) => {
@@ -323,7 +331,7 @@ function addAllEntries({ buckets }: DocumentWriteParts, tx: Transaction, place: 
 }
 
 export function listIndexes(
-  parts: IndexParts,
+  parts: IndexDependencies,
   context: CallContext,
   name: string,
 ): readonly IndexInfo[] {
@@ -390,7 +398,7 @@ function shareOf(first: string, last: string, at: string): number {
 
 /** Returns the previous number of indexes, including the index on _id. */
 export function dropIndexes(
-  parts: IndexParts,
+  parts: IndexDependencies,
   context: CallContext,
   { bucket: name, index }: { readonly bucket: string; readonly index: string | BsonDocument },
 ): number {

@@ -10,12 +10,12 @@ import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import {
   dropStaleEntries,
   hasDuplicates,
-  lacksUniqueEntries,
+  isIncompleteUniqueIndex,
 } from "../../models/documents/rebuilt-index.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
-import type { IndexBuilder, IndexBuilderParts } from "./index-builder.ts";
+import type { IndexBuilder, IndexBuilderDependencies } from "./index-builder.ts";
 import { isDocumentError } from "./insert-documents.ts";
 
 /**
@@ -31,7 +31,7 @@ interface RebuildTarget {
   readonly index: Index;
 }
 
-export interface GuardedWrite {
+export interface RebuildWaitOptions {
   readonly bucket: string;
   readonly maxTimeMs?: number | undefined;
   /**
@@ -41,14 +41,14 @@ export interface GuardedWrite {
 }
 
 export class IndexRebuilds {
-  readonly #parts: IndexBuilderParts;
+  readonly #parts: IndexBuilderDependencies;
   readonly #builder: IndexBuilder;
   /** The number of running rebuild loops. It is usually 0, and then writes skip all checks. */
   #running = 0;
   #waiting = 0;
   #isClosed = false;
 
-  constructor(parts: IndexBuilderParts, builder: IndexBuilder) {
+  constructor(parts: IndexBuilderDependencies, builder: IndexBuilder) {
     this.#parts = parts;
     this.#builder = builder;
   }
@@ -83,7 +83,11 @@ export class IndexRebuilds {
   }
 
   /** Runs a document write, and delays it if a unique index of its bucket is being rebuilt. */
-  guard<T>(context: CallContext, write: GuardedWrite, run: () => MaybePromise<T>): MaybePromise<T> {
+  guard<T>(
+    context: CallContext,
+    write: RebuildWaitOptions,
+    run: () => MaybePromise<T>,
+  ): MaybePromise<T> {
     // Run at once if nothing is being rebuilt, or in a transaction, which would still read its old
     // snapshot after waiting.
     if (this.#running === 0 || !context.isAutocommit) return run();
@@ -136,7 +140,7 @@ export class IndexRebuilds {
     const namespace = buckets.namespaceOf(context);
     const bucket = namespace && buckets.catalog.find(shard.tip, namespace.id, name);
     if (bucket === undefined) return [];
-    const indexes = bucket.indexes.filter((index) => lacksUniqueEntries(shard.tip, index));
+    const indexes = bucket.indexes.filter((index) => isIncompleteUniqueIndex(shard.tip, index));
     return indexes.map((index) => ({ bucket, index }));
   }
 
@@ -144,7 +148,10 @@ export class IndexRebuilds {
    * Waits until the indexes have all entries. Returns early on a timeout or a stalled build, and
    * the write then fails with its own error.
    */
-  async #wait(places: readonly RebuildTarget[], { maxTimeMs = 0 }: GuardedWrite): Promise<void> {
+  async #wait(
+    places: readonly RebuildTarget[],
+    { maxTimeMs = 0 }: RebuildWaitOptions,
+  ): Promise<void> {
     if (this.#waiting >= WAITING_MAX) return;
     this.#waiting++;
     const filled = places.map(({ bucket, index }) => this.#builder.whenFilled(index.id, bucket));

@@ -10,7 +10,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { idFieldName, withIdFirst, withNewId } from "../../models/documents/bucket-writer.ts";
 import type { Validator } from "../../models/documents/validator.ts";
-import { computeWithPauses } from "../../mql/pauses.ts";
+import { computeYieldingIfSlow } from "../../mql/pauses.ts";
 import type { SharedMemoryBudget } from "../../mql/query-context.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -29,25 +29,25 @@ import type {
 } from "./documents-api.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
 import { andThen } from "./maybe-promise.ts";
-import { SLICE_MS } from "./step-reader.ts";
+import { QUERY_TIME_SLICE_MS } from "./step-reader.ts";
 import { WriteThrottle } from "./write-throttle.ts";
-import type { WriteReceipts } from "./write-receipts.ts";
+import type { RetryableWriteStore } from "./write-receipts.ts";
 
 /** The limits on the number and size of the documents that one operation inserts. */
 const OPERATION_DOCUMENTS = 250;
 const OPERATION_BYTES = 1024 * 1024;
 
-export interface DocumentWriteParts {
+export interface DocumentWriteDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly buckets: Buckets;
-  readonly receipts: WriteReceipts;
+  readonly receipts: RetryableWriteStore;
   /** The query memory that large intermediate values of expressions count against. */
   readonly memory?: SharedMemoryBudget | undefined;
 }
 
 export function insertDocuments(
-  parts: DocumentWriteParts,
+  parts: DocumentWriteDependencies,
   context: CallContext,
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
@@ -69,7 +69,7 @@ export function isDocumentError(error: unknown): error is CronosError {
 class Insert {
   /** The monotonic time at which validation and waiting for locks time out. */
   readonly deadline: number | undefined;
-  readonly #parts: DocumentWriteParts;
+  readonly #parts: DocumentWriteDependencies;
   readonly #context: CallContext;
   readonly #request: InsertRequest;
   readonly #namespace: SessionNamespace;
@@ -88,7 +88,7 @@ class Insert {
   /** The lock that the next document is waiting for. */
   #locked: DocumentLockedError | undefined;
 
-  constructor(parts: DocumentWriteParts, context: CallContext, request: InsertRequest) {
+  constructor(parts: DocumentWriteDependencies, context: CallContext, request: InsertRequest) {
     this.#parts = parts;
     this.#context = context;
     this.#request = request;
@@ -123,7 +123,7 @@ class Insert {
     for (const [at, given] of this.#request.documents.entries()) {
       try {
         const document = withIdFirst(given, newId);
-        yield* computeWithPauses((each) => validator.prepare(each), document);
+        yield* computeYieldingIfSlow((each) => validator.prepare(each), document);
         this.#validated[at] = document;
       } catch (error) {
         // Ignore an error that concerns only this document, because it is thrown again when the
@@ -152,7 +152,7 @@ class Insert {
   /** Inserts for one time slice. Returns true when all documents have been processed. */
   #run(): boolean {
     const { clock } = this.#parts;
-    const deadline = clock.monotonic() + SLICE_MS;
+    const deadline = clock.monotonic() + QUERY_TIME_SLICE_MS;
     const isLate = (): boolean => !this.#context.isAtomic && clock.monotonic() > deadline;
     while (this.#at < this.#request.documents.length) {
       try {

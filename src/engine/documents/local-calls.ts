@@ -3,35 +3,48 @@ import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { indexEntryPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import { aggregate, distinctResults, scanDocuments } from "./aggregate-documents.ts";
+import { aggregate, distinctValuesOfPipeline, scanDocuments } from "./aggregate-documents.ts";
 import { bucketNotFoundError } from "./buckets.ts";
 import type { DocumentCalls } from "./document-calls.ts";
-import type { BucketStats, FindRequest, MaybePromise, ModifyRequest } from "./documents-api.ts";
+import type {
+  BucketStats,
+  FindRequest,
+  MaybePromise,
+  UpdateOrDeleteRequest,
+} from "./documents-api.ts";
 import { explainDocumentQuery } from "./explain.ts";
 import { findVectors } from "./find-vectors.ts";
-import type { VectorParts } from "./find-vectors.ts";
-import { IndexChanges } from "./index-changes.ts";
+import type { VectorSearchDependencies } from "./find-vectors.ts";
+import { IndexOptionUpdater } from "./index-changes.ts";
 import { fillIndexes } from "./index-definitions.ts";
 import type { IndexRebuilds } from "./index-rebuilds.ts";
 import { insertDocuments } from "./insert-documents.ts";
-import { checkDocuments, countDocuments, distinctValues, findDocuments } from "./read-documents.ts";
+import {
+  checkBucketConsistency,
+  countDocuments,
+  distinctValues,
+  findDocuments,
+} from "./read-documents.ts";
 import { SlowExpressionCache } from "./slow-values.ts";
 import { deleteDocuments, findAndModify, updateDocuments } from "./update-documents.ts";
-import type { UpdateParts } from "./update-documents.ts";
+import type { UpdateDependencies } from "./update-documents.ts";
 
 /** The number of entries that are sampled to estimate the size of an index. */
 const SAMPLE_ENTRIES = 100;
 
-type Parts = VectorParts & UpdateParts;
+type LocalCallDependencies = VectorSearchDependencies & UpdateDependencies;
 
-export function localDocumentCalls(parts: Parts, rebuilds: IndexRebuilds): DocumentCalls {
-  const indexChanges = new IndexChanges(parts);
+export function createLocalDocumentCalls(
+  parts: LocalCallDependencies,
+  rebuilds: IndexRebuilds,
+): DocumentCalls {
+  const indexChanges = new IndexOptionUpdater(parts);
   const update = pausing(parts, updateDocuments);
   const modify = pausing(parts, findAndModify);
   return {
     stats: (context, { bucket }) => statsOf(parts, context, bucket),
     check: (context, { bucket, maxTimeMs }) => {
-      return checkDocuments(parts, context, { bucket, maxTimeMs });
+      return checkBucketConsistency(parts, context, { bucket, maxTimeMs });
     },
     insert: (context, request) => {
       const write = { bucket: request.bucket, isWhole: request.isAtomic === true };
@@ -42,7 +55,7 @@ export function localDocumentCalls(parts: Parts, rebuilds: IndexRebuilds): Docum
     aggregate: pausing(parts, aggregate),
     count: (context, request) => countDocuments(parts, context, request),
     distinct: (context, request) => distinctValues(parts, context, request),
-    distinctResults: pausing(parts, distinctResults),
+    distinctResults: pausing(parts, distinctValuesOfPipeline),
     update: (context, request) => {
       const { bucket, maxTimeMs, isMulti } = request;
       const write = { bucket, maxTimeMs, isWhole: !isMulti };
@@ -62,15 +75,15 @@ export function localDocumentCalls(parts: Parts, rebuilds: IndexRebuilds): Docum
   };
 }
 
-type Pausable = FindRequest & Partial<Pick<ModifyRequest, "isUpsert" | "isMulti">>;
+type Pausable = FindRequest & Partial<Pick<UpdateOrDeleteRequest, "isUpsert" | "isMulti">>;
 
 /**
  * Wraps a call so that a slow expression aborts it. The expression is then computed in time slices,
  * and the call restarts. See slow-values.ts.
  */
 function pausing<Request extends Pausable, T>(
-  parts: Parts,
-  run: (parts: Parts, context: CallContext, request: Request) => MaybePromise<T>,
+  parts: LocalCallDependencies,
+  run: (parts: LocalCallDependencies, context: CallContext, request: Request) => MaybePromise<T>,
 ): (context: CallContext, request: Request) => MaybePromise<T> {
   return (context, request) => {
     const { isUpsert = false, isMulti, projection } = request;
@@ -83,7 +96,11 @@ function pausing<Request extends Pausable, T>(
   };
 }
 
-function statsOf({ buckets }: Parts, context: CallContext, name: string): BucketStats {
+function statsOf(
+  { buckets }: LocalCallDependencies,
+  context: CallContext,
+  name: string,
+): BucketStats {
   const view = context.view();
   const namespace = buckets.namespaceOf(context);
   const bucket = namespace && buckets.findAny(view, namespace, name);

@@ -11,7 +11,7 @@ import { workMeter } from "../../base/work-meter.ts";
 import { orderedKey } from "../../bson/ordered-key.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
-import { tryWithoutPausing, unfinished, withPauses } from "../../mql/pauses.ts";
+import { tryWithoutYielding, unfinished, withYieldingEnabled } from "../../mql/pauses.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
@@ -25,9 +25,13 @@ import type { CallContext } from "../sessions/call-context.ts";
 import { finishSteppedWrite } from "./committed-in-steps.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type { ShardKeyChange, MaybePromise } from "./documents-api.ts";
-import type { DocumentWriteParts } from "./insert-documents.ts";
-import { SLICE_MS, StepReader } from "./step-reader.ts";
-import { precomputeUpdate, OPERATION_WORK_MAX, PausableEvaluator } from "./pausable-evaluator.ts";
+import type { DocumentWriteDependencies } from "./insert-documents.ts";
+import { QUERY_TIME_SLICE_MS, TimeSlicedReader } from "./step-reader.ts";
+import {
+  precomputeUpdate,
+  OPERATION_WORK_UNITS_MAX,
+  PausableEvaluator,
+} from "./pausable-evaluator.ts";
 import type { MatchedDocument, ModificationRules } from "./pausable-evaluator.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 
@@ -91,7 +95,7 @@ function isRecordTooLarge(error: unknown): boolean {
 
 /** Returns how many documents the filter found. */
 export function modifyDocuments(
-  parts: DocumentWriteParts,
+  parts: DocumentWriteDependencies,
   context: CallContext,
   modification: Modification,
 ): MaybePromise<number> {
@@ -109,7 +113,7 @@ export function modifyDocuments(
 
 /** Makes one attempt. If it throws `DocumentLockedError`, nothing has been changed. */
 function modifyUnlocked(
-  parts: DocumentWriteParts,
+  parts: DocumentWriteDependencies,
   context: CallContext,
   modification: Modification,
 ): MaybePromise<number> {
@@ -123,7 +127,7 @@ function modifyUnlocked(
       // An atomic call cannot yield, so it runs until it is done or reaches maxTimeMs.
       const { maxTimeMs = 0 } = modification;
       const timeoutMs = maxTimeMs > 0 ? maxTimeMs : Number.POSITIVE_INFINITY;
-      const deadline = clock.monotonic() + (context.isAtomic ? timeoutMs : SLICE_MS);
+      const deadline = clock.monotonic() + (context.isAtomic ? timeoutMs : QUERY_TIME_SLICE_MS);
       const isLate = (): boolean => clock.monotonic() > deadline;
       const isTooMuch = (count: number, bytes: number): boolean => {
         return !isInTransaction && (count > PART_DOCUMENTS || bytes > PART_BYTES);
@@ -133,7 +137,7 @@ function modifyUnlocked(
       };
       const matches = context.isAtomic
         ? find().map((document) => ({ document }))
-        : withPauses(parts.memory, () => quickMatches(prepared, find()));
+        : withYieldingEnabled(parts.memory, () => quickMatches(prepared, find()));
       return change(parts, tx, { modification, bucket, prepared, matches });
     });
   } catch (error) {
@@ -154,7 +158,7 @@ function modifyUnlocked(
  * operation after it has run, for example if a prepared transaction holds its rows.
  */
 function writeOrForget(
-  { buckets }: DocumentWriteParts,
+  { buckets }: DocumentWriteDependencies,
   { context, modification }: { readonly context: CallContext; readonly modification: Modification },
   operation: (tx: Transaction) => number,
 ): number {
@@ -202,10 +206,10 @@ function quickMatches(
   rules: ModificationRules,
   documents: readonly Buffer[],
 ): readonly MatchedDocument[] {
-  const workMax = workMeter.done + OPERATION_WORK_MAX;
+  const workMax = workMeter.done + OPERATION_WORK_UNITS_MAX;
   const own = (document: Buffer): MatchedDocument => precomputeUpdate(rules, document);
   return documents.map((document) => {
-    const match = workMeter.done > workMax ? unfinished : tryWithoutPausing(own, document);
+    const match = workMeter.done > workMax ? unfinished : tryWithoutYielding(own, document);
     if (match === unfinished) throw new TimeSliceExceeded();
     return match;
   });
@@ -218,7 +222,7 @@ interface Part {
   readonly matches: readonly MatchedDocument[];
 }
 
-function change({ buckets }: DocumentWriteParts, tx: Transaction, part: Part): number {
+function change({ buckets }: DocumentWriteDependencies, tx: Transaction, part: Part): number {
   const { modification, bucket, prepared, matches } = part;
   if (matches.length === 0) return 0;
   const { namespace, skipsValidator, keyChange } = modification;
@@ -237,7 +241,7 @@ type Interruptible = Modification & { readonly checkInterrupt: () => void };
 
 /** Runs a modification that needs more than one time slice. */
 class LongModification {
-  readonly #parts: DocumentWriteParts;
+  readonly #parts: DocumentWriteDependencies;
   readonly #context: CallContext;
   readonly #modification: Interruptible;
   readonly #deadline: number | undefined;
@@ -250,7 +254,7 @@ class LongModification {
   /** The lock that the next documents are waiting for. */
   #locked: DocumentLockedError | undefined;
 
-  constructor(parts: DocumentWriteParts, context: CallContext, modification: Interruptible) {
+  constructor(parts: DocumentWriteDependencies, context: CallContext, modification: Interruptible) {
     this.#parts = parts;
     this.#context = context;
     this.#modification = modification;
@@ -348,7 +352,7 @@ class LongModification {
    * it can be revoked during a delete on a full disk or an update of several gigabytes. The reader
    * then continues in a newer snapshot, unless an index could return updated documents again.
    */
-  #reader(): StepReader<Buffer> {
+  #reader(): TimeSlicedReader<Buffer> {
     const { namespace, bucket: name, prepare, maxTimeMs, isDeletion } = this.#modification;
     let isInOrder = false;
     const open = (view: ReadView): Steps<Buffer> => {
@@ -361,7 +365,7 @@ class LongModification {
     };
     const mayMoveOn = (): boolean => isDeletion === true || isInOrder;
     const how = { open, maxTimeMs, mayMoveOn, isOfWrite: true };
-    return new StepReader({ ...this.#parts, context: this.#context, ...how });
+    return new TimeSlicedReader({ ...this.#parts, context: this.#context, ...how });
   }
 
   #keyCollector(keys: Key[], max: number) {
@@ -380,7 +384,7 @@ class LongModification {
   #writeFrom(keys: readonly Key[], from: number): number {
     this.#modification.checkInterrupt();
     const { clock } = this.#parts;
-    const deadline = clock.monotonic() + SLICE_MS;
+    const deadline = clock.monotonic() + QUERY_TIME_SLICE_MS;
     let count = 16;
     let at = from;
     for (;;) {
@@ -422,7 +426,7 @@ class LongModification {
         return precomputeUpdate(prepared, document);
       };
       const matches: MatchedDocument[] = [];
-      const workMax = workMeter.done + OPERATION_WORK_MAX;
+      const workMax = workMeter.done + OPERATION_WORK_UNITS_MAX;
       let bytes = 0;
       for (const [at, key] of keys.entries()) {
         const document = documentAt(tx, bucket.id, key);

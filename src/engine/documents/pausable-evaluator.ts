@@ -5,16 +5,16 @@
  */
 import type { Validator } from "../../models/documents/validator.ts";
 import {
-  tryWithoutPausing,
-  ATTEMPT_WORK_MAX,
+  tryWithoutYielding,
+  SYNC_ATTEMPT_WORK_MAX,
   computeInSlices,
   unfinished,
-  withPauses,
+  withYieldingEnabled,
 } from "../../mql/pauses.ts";
 import type { ChangedDocument, Update } from "../../mql/update/update.ts";
 import type { DocumentSelection } from "./selection.ts";
 import { CONTENDED_DOCUMENT_WORK_MAX, runInTimeSlices } from "./slow-values.ts";
-import type { PausingParts } from "./slow-values.ts";
+import type { TimeSlicingDependencies } from "./slow-values.ts";
 
 /**
  * After a document has changed during this many slow evaluations, the next one may block longer, up
@@ -22,7 +22,7 @@ import type { PausingParts } from "./slow-values.ts";
  */
 const UNCONTENDED_TRIES = 3;
 /** The `workMeter` units that the expressions of one operation may use. */
-export const OPERATION_WORK_MAX = 4 * ATTEMPT_WORK_MAX;
+export const OPERATION_WORK_UNITS_MAX = 4 * SYNC_ATTEMPT_WORK_MAX;
 
 /** A document that matches the write's filter. */
 export interface MatchedDocument {
@@ -58,13 +58,13 @@ export function precomputeUpdate(
 type Evaluate<T> = (document: Buffer) => T;
 
 export class PausableEvaluator<T> {
-  readonly #parts: PausingParts;
+  readonly #parts: TimeSlicingDependencies;
   readonly #deadline: number;
   #slow: { readonly document: Buffer; readonly judge: Evaluate<T> } | undefined;
   #known: { readonly document: Buffer; readonly verdict: T } | undefined;
   #tries = 0;
 
-  constructor(parts: PausingParts, deadline = Number.POSITIVE_INFINITY) {
+  constructor(parts: TimeSlicingDependencies, deadline = Number.POSITIVE_INFINITY) {
     this.#parts = parts;
     this.#deadline = deadline;
   }
@@ -85,9 +85,9 @@ export class PausableEvaluator<T> {
       return known.verdict;
     }
     const workMax =
-      this.#tries < UNCONTENDED_TRIES ? ATTEMPT_WORK_MAX : CONTENDED_DOCUMENT_WORK_MAX;
-    const verdict = withPauses(this.#parts.memory, () =>
-      tryWithoutPausing(judge, document, workMax),
+      this.#tries < UNCONTENDED_TRIES ? SYNC_ATTEMPT_WORK_MAX : CONTENDED_DOCUMENT_WORK_MAX;
+    const verdict = withYieldingEnabled(this.#parts.memory, () =>
+      tryWithoutYielding(judge, document, workMax),
     );
     if (verdict === unfinished) this.#slow = { document, judge };
     else this.#tries = 0;

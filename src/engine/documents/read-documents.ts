@@ -14,26 +14,26 @@ import type { QueryContext } from "../../mql/query-context.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { DOCUMENT_BYTES_MAX } from "../../models/documents/bucket-writer.ts";
-import { directPlan } from "../../models/documents/plan/direct-plan.ts";
+import { trySingleRangePlan } from "../../models/documents/plan/direct-plan.ts";
 import { checkBucket } from "../../models/documents/check-bucket.ts";
-import type { BucketCheck } from "../../models/documents/check-bucket.ts";
+import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { Buckets } from "./buckets.ts";
-import { DirectCursor } from "./direct-cursor.ts";
-import { StepCursor } from "./document-cursor.ts";
-import type { DocumentUsage } from "./document-usage.ts";
+import { SingleRangeCursor } from "./direct-cursor.ts";
+import { TimeSlicedCursor } from "./document-cursor.ts";
+import type { QueryResourceTracker } from "./document-usage.ts";
 import type { DocumentCursor, FindRequest, MaybePromise } from "./documents-api.ts";
 import { tryEqualityLookup, InMemoryCursor } from "./equality-lookup.ts";
-import { queryContext, DocumentSelection } from "./selection.ts";
-import type { QueryParts } from "./selection.ts";
-import { StepReader } from "./step-reader.ts";
+import { createQueryContext, DocumentSelection } from "./selection.ts";
+import type { QueryDependencies } from "./selection.ts";
+import { TimeSlicedReader } from "./step-reader.ts";
 
-export interface DocumentReadParts extends QueryParts {
+export interface DocumentReadDependencies extends QueryDependencies {
   readonly shard: Shard;
   readonly buckets: Buckets;
-  readonly use?: DocumentUsage | undefined;
+  readonly use?: QueryResourceTracker | undefined;
 }
 
 /** A request, compiled for the bucket as the session sees it. */
@@ -46,12 +46,12 @@ export interface CompiledRead {
 }
 
 export function compileRead(
-  parts: DocumentReadParts,
+  parts: DocumentReadDependencies,
   context: CallContext,
   request: FindRequest,
 ): CompiledRead {
   const bucket = parts.buckets.find(context.view(), context, request.bucket);
-  const environment = queryContext(parts, bucket, request);
+  const environment = createQueryContext(parts, bucket, request);
   const selection = new DocumentSelection(bucket, request, environment);
   return { bucket, environment, selection, isOfNow: unchangedSince(parts.shard, context) };
 }
@@ -68,7 +68,7 @@ function unchangedSince(shard: Shard, context: CallContext): () => boolean {
  * bucket's definition, and so possibly its indexes, differs in that view.
  */
 function selections(
-  parts: DocumentReadParts,
+  parts: DocumentReadDependencies,
   request: FindRequest,
   { bucket, selection, isOfNow }: CompiledRead,
 ): (view: ReadView) => DocumentSelection {
@@ -77,12 +77,12 @@ function selections(
     const now = parts.buckets.catalog.reload(view, bucket);
     return now === bucket
       ? selection
-      : new DocumentSelection(now, request, queryContext(parts, now, request));
+      : new DocumentSelection(now, request, createQueryContext(parts, now, request));
   };
 }
 
 export function findDocuments(
-  parts: DocumentReadParts,
+  parts: DocumentReadDependencies,
   context: CallContext,
   request: FindRequest,
 ): DocumentCursor {
@@ -90,7 +90,7 @@ export function findDocuments(
 }
 
 function findWithFilter(
-  given: DocumentReadParts,
+  given: DocumentReadDependencies,
   context: CallContext,
   request: FindRequest,
 ): DocumentCursor {
@@ -116,8 +116,8 @@ function findWithFilter(
     return projection === undefined ? documents : projected(documents, projection);
   };
   const { use } = parts;
-  const reader = new StepReader<Buffer>({ ...parts, context, open, maxTimeMs });
-  return new StepCursor(reader, { limit, use, memory });
+  const reader = new TimeSlicedReader<Buffer>({ ...parts, context, open, maxTimeMs });
+  return new TimeSlicedCursor(reader, { limit, use, memory });
 }
 
 /**
@@ -137,26 +137,26 @@ function findFew(
 }
 
 /**
- * Returns a `DirectCursor` if one index range answers the request, as is common. Otherwise returns
- * undefined.
+ * Returns a `SingleRangeCursor` if one index range answers the request, as is common. Otherwise
+ * returns undefined.
  */
 function findDirectly(
-  parts: DocumentReadParts,
+  parts: DocumentReadDependencies,
   context: CallContext,
   request: FindRequest,
 ): DocumentCursor | undefined {
   const { skip, maxTimeMs, collation, projection: spec, limit } = request;
   if (skip || maxTimeMs || collation !== undefined) return undefined;
   const bucket = parts.buckets.find(context.view(), context, request.bucket);
-  const plan = bucket && directPlan(bucket, request);
+  const plan = bucket && trySingleRangePlan(bucket, request);
   if (bucket === undefined || plan === undefined) return undefined;
   const projection = spec && spec.size > 0 ? projectionOf(parts, bucket, request) : undefined;
-  // Use the general cursor if the projection has expressions, because `DirectCursor` cannot yield
-  // to the event loop while it evaluates them.
+  // Use the general cursor if the projection has expressions, because `SingleRangeCursor` cannot
+  // yield to the event loop while it evaluates them.
   if (projection?.hasExpressions === true) return undefined;
   const { shard, clock, use } = parts;
   const isUnchanged = unchangedSince(shard, context);
-  return new DirectCursor({
+  return new SingleRangeCursor({
     shard,
     clock,
     context,
@@ -175,11 +175,11 @@ function findDirectly(
 }
 
 function projectionOf(
-  parts: DocumentReadParts,
+  parts: DocumentReadDependencies,
   bucket: Bucket,
   { projection = new Map(), filter = new Map(), ...request }: FindRequest,
 ): Projection | undefined {
-  const environment = queryContext(parts, bucket, request);
+  const environment = createQueryContext(parts, bucket, request);
   return compileProjection(projection, {
     ...environment,
     filter: compileFilter(filter, environment),
@@ -191,7 +191,7 @@ function projected(documents: Steps<Buffer>, projection: Projection): Steps<Buff
 }
 
 export function countDocuments(
-  parts: DocumentReadParts,
+  parts: DocumentReadDependencies,
   context: CallContext,
   request: FindRequest,
 ): MaybePromise<number> {
@@ -209,7 +209,7 @@ export function countDocuments(
 }
 
 export function distinctValues(
-  parts: DocumentReadParts,
+  parts: DocumentReadDependencies,
   context: CallContext,
   request: FindRequest & { readonly path: string },
 ): MaybePromise<BsonArray> {
@@ -223,7 +223,7 @@ export function distinctValues(
 
 /** Returns the distinct values at a path in any source of documents. */
 export function collectDistinctValues(
-  parts: ReduceParts,
+  parts: ReduceDependencies,
   open: (view: ReadView) => Steps<Buffer>,
   { path, collation }: { readonly path: string; readonly collation: Collation | undefined },
 ): MaybePromise<BsonArray> {
@@ -237,14 +237,14 @@ export function collectDistinctValues(
 }
 
 /** Checks that a bucket's indexes and statistics agree with its documents. */
-export function checkDocuments(
-  parts: DocumentReadParts,
+export function checkBucketConsistency(
+  parts: DocumentReadDependencies,
   context: CallContext,
   { bucket: name, maxTimeMs }: { readonly bucket: string; readonly maxTimeMs: number | undefined },
-): MaybePromise<BucketCheck> {
+): MaybePromise<BucketCheckResult> {
   parts.buckets.get(context.view(), context, name);
-  let result: BucketCheck | undefined;
-  return reduce<BucketCheck, BucketCheck>(
+  let result: BucketCheckResult | undefined;
+  return reduce<BucketCheckResult, BucketCheckResult>(
     { ...parts, context, maxTimeMs },
     {
       open: (view) => checkBucket(view, parts.buckets.get(view, context, name)),
@@ -288,7 +288,7 @@ class DistinctValues {
   }
 }
 
-type ReduceParts = DocumentReadParts & {
+type ReduceDependencies = DocumentReadDependencies & {
   readonly context: CallContext;
   readonly maxTimeMs: number | undefined;
 };
@@ -302,10 +302,10 @@ interface Reduction<T, R> {
 
 /** Reads everything and returns one result. */
 function reduce<T, R>(
-  parts: ReduceParts,
+  parts: ReduceDependencies,
   { open, add, clear, result }: Reduction<T, R>,
 ): MaybePromise<R> {
-  const reader = new StepReader<T>({ ...parts, open });
+  const reader = new TimeSlicedReader<T>({ ...parts, open });
   const take = (item: T): "more" => {
     add(item);
     return "more";

@@ -20,38 +20,38 @@ import { sortDocuments } from "../../mql/sort-documents.ts";
 import type { SortField, SortOrder } from "../../mql/sort-order.ts";
 import { skipAndLimit } from "../../mql/steps.ts";
 import type { Steps } from "../../mql/steps.ts";
-import { bucketRulesOf } from "../../models/documents/bucket-rules.ts";
-import type { IndexRules } from "../../models/documents/bucket-rules.ts";
+import { compiledBucketOf } from "../../models/documents/bucket-rules.ts";
+import type { CompiledIndex } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
-import { cappedScan } from "../../models/documents/plan/capped-scan.ts";
+import { tryCappedScan } from "../../models/documents/plan/capped-scan.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import type { Plan, PlanRequest } from "../../models/documents/plan/choose-plan.ts";
-import { distinctDocuments, distinctPlan } from "../../models/documents/plan/distinct-scan.ts";
+import { distinctDocuments, planDistinctScan } from "../../models/documents/plan/distinct-scan.ts";
 import type { DistinctPlan } from "../../models/documents/plan/distinct-scan.ts";
 import {
-  withFilterConflicts,
+  withConflictsOnMatchesOnly,
   executeReadPlan,
   documentsByIdKeys,
   idKeysOf,
-  createRace,
+  createCompetingSourcesScan,
 } from "../../models/documents/plan/scan.ts";
-import type { ReadCounts, Scan } from "../../models/documents/plan/scan.ts";
+import type { ReadCounts, ScanContext } from "../../models/documents/plan/scan.ts";
 import { isCovered } from "../../models/documents/plan/source.ts";
 import type { CandidateSource } from "../../models/documents/plan/source.ts";
 import { viewForCount } from "../../models/documents/query-views.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { DocumentUsage } from "./document-usage.ts";
+import type { QueryResourceTracker } from "./document-usage.ts";
 import type { BucketRequest, FindRequest } from "./documents-api.ts";
 import type { SlowExpressionCache } from "./slow-values.ts";
 
-export interface QueryParts {
+export interface QueryDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly memory?: SharedMemoryBudget | undefined;
-  readonly use?: Pick<DocumentUsage, "examined"> | undefined;
+  readonly use?: Pick<QueryResourceTracker, "examined"> | undefined;
   /**
    * Computes slow expressions in time slices. Omitted if the request has none, or cannot yield to
    * the event loop.
@@ -67,8 +67,8 @@ export interface SelectionContext extends QueryContext {
 /**
  * Returns the context in which a request is evaluated: its time, collation, variables and memory.
  */
-export function queryContext(
-  { clock, random, memory, use, slowValues }: QueryParts,
+export function createQueryContext(
+  { clock, random, memory, use, slowValues }: QueryDependencies,
   bucket: Bucket | undefined,
   request: Pick<BucketRequest, "collation" | "let" | "maxTimeMs">,
 ): SelectionContext {
@@ -78,7 +78,7 @@ export function queryContext(
     collation: spec && collationOf(spec),
     random: () => random.next(),
     scriptMs: request.maxTimeMs || Number.POSITIVE_INFINITY,
-    searchIndexes: bucket && bucketRulesOf(bucket).searchIndexes,
+    searchIndexes: bucket && compiledBucketOf(bucket).searchIndexes,
     memory,
     examined: use?.examined,
   };
@@ -172,7 +172,7 @@ export class DocumentSelection {
     };
   }
 
-  #scan(view: ReadView, { id }: Bucket, sort?: Scan["sort"]): Scan {
+  #scan(view: ReadView, { id }: Bucket, sort?: ScanContext["sort"]): ScanContext {
     const { filter, counts } = this;
     const isOfAll = filter.node.kind === "always" && !this.#hint.rebuilt;
     return { view, bucketId: id, filter: isOfAll ? undefined : filter, counts, sort };
@@ -194,10 +194,10 @@ export class DocumentSelection {
       });
     const scan = this.#scan(view, bucket, sort);
     const natural = { bucket, read: plan.read, hint: this.#hint.index };
-    const inserted = order === undefined ? cappedScan(natural, scan) : undefined;
+    const inserted = order === undefined ? tryCappedScan(natural, scan) : undefined;
     const source = skip > 0 && (order === undefined || plan.isSorted) && this.#exactSource(plan);
     if (source && inserted === undefined) {
-      const own = withFilterConflicts(scan);
+      const own = withConflictsOnMatchesOnly(scan);
       return skipAndLimit(
         documentsByIdKeys(skipAndLimit(idKeysOf(source, own), skip, undefined), own),
         0,
@@ -225,20 +225,20 @@ export class DocumentSelection {
   shortestSource({ read }: Plan, view: ReadView): CandidateSource | undefined {
     if (read.kind !== "race" || this.#bucket === undefined) return undefined;
     const scan = { ...this.#scan(view, this.#bucket), counts: { keys: 0, documents: 0 } };
-    return createRace(read, scan).shortestWithin(EXPLAINED_ENTRIES);
+    return createCompetingSourcesScan(read, scan).shortestWithin(EXPLAINED_ENTRIES);
   }
 
   distinctPlan(path: string): DistinctPlan | undefined {
     const { skip, limit } = this.#request;
     if (this.#bucket === undefined || skip || limit !== undefined || this.order) return undefined;
-    return distinctPlan(this.#planRequest(this.#bucket, false), path);
+    return planDistinctScan(this.#planRequest(this.#bucket, false), path);
   }
 
   /** Returns a subset of the matching documents that contains every distinct value at `path`. */
   withDistinct(view: ReadView, path: string): Steps<Buffer> {
     const plan = this.distinctPlan(path);
     if (plan === undefined || this.#bucket === undefined) return this.documents(view);
-    return distinctDocuments(plan, withFilterConflicts(this.#scan(view, this.#bucket)));
+    return distinctDocuments(plan, withConflictsOnMatchesOnly(this.#scan(view, this.#bucket)));
   }
 
   countPlan(): CountPlan {
@@ -276,7 +276,7 @@ export class DocumentSelection {
     if (plan.kind === "figures") return blanks(this.#countFromStatistics(view));
     const bucket = this.#bucket;
     if (plan.plan === undefined || bucket === undefined) return [];
-    const scan = withFilterConflicts({ ...this.#scan(view, bucket), isCount: true });
+    const scan = withConflictsOnMatchesOnly({ ...this.#scan(view, bucket), isCount: true });
     const all =
       plan.kind === "index"
         ? blanksFor(idKeysOf(plan.source, scan))
@@ -317,11 +317,11 @@ interface Hint {
    * The hinted sparse or partial index, if it is being rebuilt. The documents are then scanned
    * instead.
    */
-  readonly rebuilt?: IndexRules | undefined;
+  readonly rebuilt?: CompiledIndex | undefined;
 }
 
 /** Restricts a filter to the documents that belong in the index. */
-function withinIndex(filter: Filter, rules: IndexRules): Filter {
+function withinIndex(filter: Filter, rules: CompiledIndex): Filter {
   const matches = (document: Buffer): boolean => {
     return filter.matches(document) && rules.storedKeysOf(document).length > 0;
   };
@@ -342,7 +342,7 @@ function readHint(
   if (index !== undefined) {
     const mayLack = index.isSparse || index.partialFilter !== undefined;
     const isRebuilt = mayLack && index.isRebuilding === true && !index.isHidden;
-    const rules = isRebuilt ? bucketRulesOf(bucket).indexes : [];
+    const rules = isRebuilt ? compiledBucketOf(bucket).indexes : [];
     return { index: index.name, mayLack, rebuilt: rules.find((each) => each.index === index) };
   }
   throw mqlError(

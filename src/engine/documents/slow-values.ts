@@ -6,18 +6,18 @@
  */
 import { mqlError } from "../../mql/mql-error.ts";
 import {
-  tryWithoutPausing,
-  ATTEMPT_WORK_MAX,
+  tryWithoutYielding,
+  SYNC_ATTEMPT_WORK_MAX,
   computeInSlices,
   unfinished,
-  withPauses,
+  withYieldingEnabled,
 } from "../../mql/pauses.ts";
 import type { SharedMemoryBudget } from "../../mql/query-context.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
-import { SLICE_MS } from "./step-reader.ts";
+import { QUERY_TIME_SLICE_MS } from "./step-reader.ts";
 
 /**
  * After this many restarts of a request, its expressions may block longer, up to
@@ -30,9 +30,9 @@ const UNCONTENDED_RUNS = 5;
  * concurrently: about 50 ms. A longer expression is retried until the document stays the same, as
  * in MongoDB after a write conflict.
  */
-export const CONTENDED_DOCUMENT_WORK_MAX = 16 * ATTEMPT_WORK_MAX;
+export const CONTENDED_DOCUMENT_WORK_MAX = 16 * SYNC_ATTEMPT_WORK_MAX;
 
-export interface PausingParts {
+export interface TimeSlicingDependencies {
   readonly clock: Clock;
   readonly memory?: SharedMemoryBudget | undefined;
 }
@@ -53,11 +53,11 @@ class Postponed extends Error {
 }
 
 export class SlowExpressionCache {
-  readonly #parts: PausingParts;
+  readonly #parts: TimeSlicingDependencies;
   readonly #known = new Map<string, CachedValue>();
   #runs = 0;
 
-  constructor(parts: PausingParts) {
+  constructor(parts: TimeSlicingDependencies) {
     this.#parts = parts;
   }
 
@@ -70,10 +70,12 @@ export class SlowExpressionCache {
     const isKnown = known !== undefined && (input === undefined || known.input?.equals(input));
     if (isKnown === true) return known?.value as T;
     const keep = (): void => void this.#known.set(name, { input, value: compute() });
-    const workMax = this.#runs > UNCONTENDED_RUNS ? CONTENDED_DOCUMENT_WORK_MAX : ATTEMPT_WORK_MAX;
+    const workMax =
+      this.#runs > UNCONTENDED_RUNS ? CONTENDED_DOCUMENT_WORK_MAX : SYNC_ATTEMPT_WORK_MAX;
     if (
-      withPauses(this.#parts.memory, () => tryWithoutPausing(keep, undefined, workMax)) ===
-      unfinished
+      withYieldingEnabled(this.#parts.memory, () =>
+        tryWithoutYielding(keep, undefined, workMax),
+      ) === unfinished
     ) {
       throw new Postponed(computeInSlices(keep, undefined));
     }
@@ -109,12 +111,12 @@ export class SlowExpressionCache {
  */
 export function runSyncOrInTimeSlices<T>(
   steps: Pausable<T>,
-  parts: PausingParts,
+  parts: TimeSlicingDependencies,
   { context, deadline }: { readonly context: CallContext; readonly deadline: number | undefined },
 ): MaybePromise<T> {
-  const until = parts.clock.monotonic() + SLICE_MS;
+  const until = parts.clock.monotonic() + QUERY_TIME_SLICE_MS;
   do {
-    const step = withPauses(parts.memory, () => steps.next());
+    const step = withYieldingEnabled(parts.memory, () => steps.next());
     if (step.done === true) return step.value;
   } while (parts.clock.monotonic() < until);
   return context.interruptions.during((checkInterrupt) => {
@@ -135,7 +137,7 @@ export interface TimeSliceLimits {
 /** Runs steps to completion, yielding to the event loop after each time slice. */
 export async function runInTimeSlices<T>(
   steps: Pausable<T>,
-  { clock, memory }: PausingParts,
+  { clock, memory }: TimeSlicingDependencies,
   { check, deadline = Number.POSITIVE_INFINITY }: TimeSliceLimits,
 ): Promise<T> {
   try {
@@ -145,9 +147,9 @@ export async function runInTimeSlices<T>(
       if (now > until) {
         await new Promise<void>((resolve) => clock.soon(resolve));
         check();
-        until = clock.monotonic() + SLICE_MS;
+        until = clock.monotonic() + QUERY_TIME_SLICE_MS;
       }
-      const step = withPauses(memory, () => steps.next());
+      const step = withYieldingEnabled(memory, () => steps.next());
       if (step.done === true) return step.value;
     }
   } finally {

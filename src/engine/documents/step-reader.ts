@@ -8,7 +8,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { withPauses } from "../../mql/pauses.ts";
+import { withYieldingEnabled } from "../../mql/pauses.ts";
 import type { SharedMemoryBudget } from "../../mql/query-context.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -20,7 +20,7 @@ import type { MaybePromise } from "./documents-api.ts";
 import { SwitchableView } from "./switchable-view.ts";
 
 /** The length of a time slice, after which work yields to the event loop. */
-export const SLICE_MS = 4;
+export const QUERY_TIME_SLICE_MS = 4;
 /** The number of items between two checks of the clock. */
 const STEP_ITEMS = 32;
 
@@ -32,14 +32,14 @@ const AWAITED_MS_MAX = 100;
  */
 export type ReadDecision = "more" | "pause" | "end";
 
-/** Receives the items of a `StepReader`. */
+/** Receives the items of a `TimeSlicedReader`. */
 export interface ItemConsumer<T> {
   take(item: T): ReadDecision;
   /** Discards the items received since read() was called, because the query restarts. */
   clear(): void;
 }
 
-export interface StepReaderParts {
+export interface TimeSlicedReaderDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly context: CallContext;
@@ -65,8 +65,8 @@ export interface RemoteQueryInputs {
   close(): void;
 }
 
-export class StepReader<T> {
-  readonly #parts: StepReaderParts;
+export class TimeSlicedReader<T> {
+  readonly #parts: TimeSlicedReaderDependencies;
   readonly #deadline: number;
   #view: SwitchableView;
   /**
@@ -82,7 +82,7 @@ export class StepReader<T> {
   #seesTip = false;
   #isDone = false;
 
-  constructor(parts: StepReaderParts) {
+  constructor(parts: TimeSlicedReaderDependencies) {
     const { context, clock, maxTimeMs } = parts;
     this.#parts = parts;
     const hasLimit = maxTimeMs !== undefined && maxTimeMs > 0;
@@ -173,7 +173,7 @@ export class StepReader<T> {
   /** Reads for one time slice. Returns true if this read() is complete. */
   #slice(taker: ItemConsumer<T>, isEndless: boolean): boolean {
     if (isEndless) return this.#take(taker, true);
-    return withPauses(this.#parts.memory, () => this.#take(taker, false));
+    return withYieldingEnabled(this.#parts.memory, () => this.#take(taker, false));
   }
 
   #take(taker: ItemConsumer<T>, isEndless: boolean): boolean {
@@ -197,7 +197,7 @@ export class StepReader<T> {
       if (now > this.#deadline) {
         throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
       }
-      if (!isEndless && now - began > SLICE_MS) return false;
+      if (!isEndless && now - began > QUERY_TIME_SLICE_MS) return false;
       if (this.#parts.inputs?.awaited !== undefined) return false;
     }
   }

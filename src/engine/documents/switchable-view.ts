@@ -71,7 +71,7 @@ export class SwitchableView implements ConflictCheckedView {
   }
 }
 
-interface RangeParts {
+interface RangeDependencies {
   readonly target: ReadView;
   readonly open: Set<SwitchableRange>;
   readonly goOn: (error: unknown) => void;
@@ -84,16 +84,16 @@ interface RangeParts {
 
 class SwitchableRange implements IterableIterator<Row> {
   readonly #open: Set<SwitchableRange>;
-  readonly #renewOrThrow: RangeParts["goOn"];
+  readonly #renewOrThrow: RangeDependencies["goOn"];
   readonly #options: RangeOptions;
-  readonly #viewAfterMove: RangeParts["viewAfterMove"];
+  readonly #viewAfterMove: RangeDependencies["viewAfterMove"];
   #rows: Iterator<Row>;
   #start: Key;
   #end: Key | undefined;
   #last: Key | undefined;
   #left: number;
 
-  constructor({ target, open, goOn, start, end, options, viewAfterMove }: RangeParts) {
+  constructor({ target, open, goOn, start, end, options, viewAfterMove }: RangeDependencies) {
     this.#viewAfterMove = viewAfterMove;
     this.#open = open;
     this.#renewOrThrow = goOn;

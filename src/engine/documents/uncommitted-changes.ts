@@ -25,7 +25,7 @@ export class UncommittedChanges {
   add(tx: Transaction, bucket: Bucket, changes: readonly WrittenDocument[]) {
     const byRow = getOrCreate(this.#byTransaction, tx, () => new Map<Key, Entry[]>());
     const entries = changes.map((change): Entry => ({ change, isHere: true }));
-    for (const entry of entries) pushToMapList(byRow, rowOfChange(bucket, entry.change), entry);
+    for (const entry of entries) pushToMapList(byRow, rowKeyOfChange(bucket, entry.change), entry);
     tx.onUndone(() => remove(entries));
     return (): WrittenDocument[] => changesHere(entries);
   }
@@ -41,7 +41,7 @@ export class UncommittedChanges {
   }
 }
 
-export function rowOfChange(bucket: Bucket, { before, after }: WrittenDocument): Key {
+export function rowKeyOfChange(bucket: Bucket, { before, after }: WrittenDocument): Key {
   return documentRowKey(bucket, (after ?? before) as Buffer);
 }
 

@@ -11,7 +11,7 @@ import { checkUpsertFilter } from "../../mql/update/upsert-fields.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { withIdFirst } from "../../models/documents/bucket-writer.ts";
-import type { Receipt, WriteReceiptInput } from "../../models/documents/receipts.ts";
+import type { RetryableWriteRecord, WriteReceiptInput } from "../../models/documents/receipts.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import { documentIdOf } from "./buckets.ts";
@@ -22,18 +22,18 @@ import type {
   FindAndModifyRequest,
   FindAndModifyResult,
   MaybePromise,
-  ModifyRequest,
-  Once,
+  UpdateOrDeleteRequest,
+  RetryableWriteAttempt,
   UpdateRequest,
   UpdateResult,
 } from "./documents-api.ts";
-import type { DocumentWriteParts } from "./insert-documents.ts";
+import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { modifyDocuments } from "./modify-documents.ts";
 import type { PreselectedIds, PreparedModification } from "./modify-documents.ts";
-import { queryContext, DocumentSelection } from "./selection.ts";
-import type { QueryParts } from "./selection.ts";
+import { createQueryContext, DocumentSelection } from "./selection.ts";
+import type { QueryDependencies } from "./selection.ts";
 
-export type UpdateParts = DocumentWriteParts & QueryParts;
+export type UpdateDependencies = DocumentWriteDependencies & QueryDependencies;
 
 /**
  * The maximum number of attempts for an upsert that finds no match but then hits a duplicate key.
@@ -41,7 +41,7 @@ export type UpdateParts = DocumentWriteParts & QueryParts;
 const UPSERT_TRIES = 5;
 
 export function updateDocuments(
-  parts: UpdateParts,
+  parts: UpdateDependencies,
   context: CallContext,
   request: UpdateRequest,
 ): MaybePromise<UpdateResult> {
@@ -66,7 +66,7 @@ export function updateDocuments(
   return typeof matched === "number" ? result(matched) : matched.then(result);
 }
 
-function repeatedUpdate({ kind, id }: Receipt): UpdateResult {
+function repeatedUpdate({ kind, id }: RetryableWriteRecord): UpdateResult {
   const isUpsert = kind === "upsert";
   const upsertedId = isUpsert ? id : undefined;
   const changedIds = isUpsert || id === undefined ? [] : [id];
@@ -85,7 +85,7 @@ export function rejectMultiReplacement({
 }
 
 export function deleteDocuments(
-  parts: UpdateParts,
+  parts: UpdateDependencies,
   context: CallContext,
   request: DeleteRequest,
 ): MaybePromise<DeleteResult> {
@@ -105,7 +105,7 @@ export function deleteDocuments(
 }
 
 export function findAndModify(
-  parts: UpdateParts,
+  parts: UpdateDependencies,
   context: CallContext,
   request: FindAndModifyRequest,
 ): MaybePromise<FindAndModifyResult> {
@@ -138,7 +138,7 @@ export function findAndModify(
   return typeof matched === "number" ? result(matched) : matched.then(result);
 }
 
-function repeatedFindAndModify({ kind, id, answer }: Receipt): FindAndModifyResult {
+function repeatedFindAndModify({ kind, id, answer }: RetryableWriteRecord): FindAndModifyResult {
   const isUpsert = kind === "upsert";
   return {
     document: answer ?? undefined,
@@ -162,13 +162,13 @@ class Modify {
   written: WriteReceiptInput | undefined;
   /** Computes the reply's document after an upsert. Only findAndModify sets it. */
   answerOf: ((upserted: Buffer) => Buffer | null) | undefined;
-  readonly #parts: UpdateParts;
+  readonly #parts: UpdateDependencies;
   readonly #context: CallContext;
-  readonly #request: ModifyRequest;
+  readonly #request: UpdateOrDeleteRequest;
   readonly #listed: PreselectedIds | undefined;
   #prepared: { readonly bucket: Bucket | undefined; readonly compiled: Compiled } | undefined;
 
-  constructor(parts: UpdateParts, context: CallContext, request: ModifyRequest) {
+  constructor(parts: UpdateDependencies, context: CallContext, request: UpdateOrDeleteRequest) {
     this.#parts = parts;
     this.#context = context;
     this.#request = request;
@@ -283,7 +283,7 @@ class Modify {
     return { document, isGenerated };
   }
 
-  #putReceipt(tx: Transaction, once: Once): void {
+  #putReceipt(tx: Transaction, once: RetryableWriteAttempt): void {
     if (this.written !== undefined) this.#parts.receipts.putWritten(tx, once, this.written);
   }
 
@@ -319,8 +319,12 @@ interface Compiled {
   readonly update: Update | undefined;
 }
 
-function compile(parts: UpdateParts, bucket: Bucket | undefined, request: ModifyRequest): Compiled {
-  const environment = queryContext(parts, bucket, request);
+function compile(
+  parts: UpdateDependencies,
+  bucket: Bucket | undefined,
+  request: UpdateOrDeleteRequest,
+): Compiled {
+  const environment = createQueryContext(parts, bucket, request);
   const { isMulti, ids, isListed, update } = request;
   const limit = isMulti ? undefined : 1;
   const filter =

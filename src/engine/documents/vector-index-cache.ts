@@ -10,7 +10,7 @@
  * images, because it is not notified of each write.
  */
 import type { Key } from "../../base/key.ts";
-import { VectorImage } from "../../models/documents/vector/vector-image.ts";
+import { InMemoryVectors } from "../../models/documents/vector/vector-image.ts";
 import type { VectorBlock } from "../../models/documents/vector/vector-image.ts";
 import type { VectorChange } from "../../models/documents/vector/vector-rows.ts";
 import {
@@ -21,7 +21,7 @@ import {
 import { decodeFloat32s } from "../../mql/vector-value.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { SLICE_MS } from "./step-reader.ts";
+import { QUERY_TIME_SLICE_MS } from "./step-reader.ts";
 
 /** The memory limit for all cached vectors, enough for 170,000 vectors of 384 dimensions. */
 const BYTES_MAX = 256 * 1024 * 1024;
@@ -31,14 +31,14 @@ const STEP_ROWS = 64;
 
 interface Entry {
   /** The cached vectors, or undefined if they exceeded the memory limit. */
-  image: VectorImage | undefined;
+  image: InMemoryVectors | undefined;
   /** The changes that arrived during loading, or undefined once loading has finished. */
   changes: VectorChange[] | undefined;
   /** The monotonic time of the last search, in ms. */
   usedAt: number;
 }
 
-export interface VectorIndexCacheParts {
+export interface VectorIndexCacheDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
 }
@@ -46,13 +46,13 @@ export interface VectorIndexCacheParts {
 export class VectorIndexCache {
   /** The index of the newest log record whose changes the cache may contain. */
   changedAt = 0;
-  readonly #parts: VectorIndexCacheParts;
+  readonly #parts: VectorIndexCacheDependencies;
   readonly #entries = new Map<number, Entry>();
   readonly #loads = new Set<Promise<void>>();
   #timer: Timer | undefined;
   #isOn = false;
 
-  constructor(parts: VectorIndexCacheParts) {
+  constructor(parts: VectorIndexCacheDependencies) {
     this.#parts = parts;
   }
 
@@ -82,7 +82,7 @@ export class VectorIndexCache {
     const usedAt = this.#parts.clock.monotonic();
     const entry = this.#entries.get(indexId);
     if (entry === undefined) {
-      const fresh: Entry = { image: new VectorImage(dimensions), changes: [], usedAt };
+      const fresh: Entry = { image: new InMemoryVectors(dimensions), changes: [], usedAt };
       this.#entries.set(indexId, fresh);
       const load = this.#load(indexId, fresh).finally(() => this.#loads.delete(load));
       this.#loads.add(load);
@@ -125,7 +125,7 @@ export class VectorIndexCache {
       for (const [row, value] of snapshot.range(start, end)) {
         const idKey: Key = row.slice(ROW_PREFIX_BYTES);
         this.#apply(entry, { idKey, vector: decodeFloat32s(value) });
-        if (++count % STEP_ROWS !== 0 || clock.monotonic() - began < SLICE_MS) continue;
+        if (++count % STEP_ROWS !== 0 || clock.monotonic() - began < QUERY_TIME_SLICE_MS) continue;
         if (entry.image === undefined || this.#entries.get(indexId) !== entry) break;
         await new Promise<void>((resolve) => clock.soon(resolve));
         began = clock.monotonic();

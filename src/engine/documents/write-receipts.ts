@@ -6,7 +6,7 @@ import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import {
-  adoptReceipt,
+  importReceiptFromShard,
   dropReceipts,
   findInsertReceipts,
   findReceipt,
@@ -17,7 +17,7 @@ import {
   putWriteReceipt,
 } from "../../models/documents/receipts.ts";
 import type {
-  Receipt,
+  RetryableWriteRecord,
   RetryableWriteId,
   WriteReceiptInput,
 } from "../../models/documents/receipts.ts";
@@ -25,14 +25,14 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { InsertRequest, Once } from "./documents-api.ts";
+import type { InsertRequest, RetryableWriteAttempt } from "./documents-api.ts";
 
 /** The maximum number of sessions whose receipts are deleted in one operation. */
 const DROPPED_MAX = 100;
 
 type Change = "insert" | "update" | "delete" | "findAndModify";
 
-export class WriteReceipts {
+export class RetryableWriteStore {
   readonly #shard: Shard;
   readonly #onFirst: () => void;
   #isKeeping = false;
@@ -55,7 +55,11 @@ export class WriteReceipts {
   /**
    * Returns the receipt of a single-document write, or undefined if the write has not been applied.
    */
-  find(context: CallContext, what: Change, once: Once | undefined): Receipt | undefined {
+  find(
+    context: CallContext,
+    what: Change,
+    once: RetryableWriteAttempt | undefined,
+  ): RetryableWriteRecord | undefined {
     if (once?.mayBeDone !== true) return undefined;
     const receipt = context.write((tx) => findReceipt(tx, once));
     if (receipt !== undefined && changeOf(receipt) !== what) throw otherWrite(once);
@@ -87,7 +91,7 @@ export class WriteReceipts {
 
   /** Stores a receipt of a bucket that is moving to this shard. */
   adopt(tx: Transaction, key: Key, row: Buffer): void {
-    adoptReceipt(tx, key, row);
+    importReceiptFromShard(tx, key, row);
     this.#keeps(tx);
   }
 
@@ -147,7 +151,7 @@ export class WriteReceipts {
 
 const nothing: ReadonlyMap<number, number> = new Map();
 
-function changeOf({ kind, answer }: Receipt): Change {
+function changeOf({ kind, answer }: RetryableWriteRecord): Change {
   if (answer !== undefined) return "findAndModify";
   return kind === "upsert" ? "update" : kind;
 }

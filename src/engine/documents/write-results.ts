@@ -12,7 +12,7 @@ import { encodeDocument } from "../../bson/write.ts";
 import { compileExpression } from "../../mql/expression/compile-expression.ts";
 import { topLevelValue, toDecoded } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { computeWithPauses, unfinished } from "../../mql/pauses.ts";
+import { computeYieldingIfSlow, unfinished } from "../../mql/pauses.ts";
 import type { PipelineEnd } from "../../mql/pipeline/pipeline.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
 import type { Pausable } from "../../mql/steps.ts";
@@ -32,9 +32,9 @@ import { finishSteppedWrite } from "./committed-in-steps.ts";
 import type { DocumentCursor, IdUniquenessCheck } from "./documents-api.ts";
 import { DocumentSelection } from "./selection.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
-import type { StepReader } from "./step-reader.ts";
-import type { UpdateParts } from "./update-documents.ts";
-import { OPERATION_WORK_MAX, PausableEvaluator } from "./pausable-evaluator.ts";
+import type { TimeSlicedReader } from "./step-reader.ts";
+import type { UpdateDependencies } from "./update-documents.ts";
+import { OPERATION_WORK_UNITS_MAX, PausableEvaluator } from "./pausable-evaluator.ts";
 
 /** The limits on the number and size of the documents that one operation writes. */
 const PART_DOCUMENTS = 200;
@@ -42,7 +42,7 @@ const PART_BYTES = 1024 * 1024;
 const DROP_RETRY_MS = 500;
 
 export interface PipelineOutput {
-  readonly reader: StepReader<Buffer>;
+  readonly reader: TimeSlicedReader<Buffer>;
   readonly end: PipelineEnd;
   readonly environment: QueryContext;
   readonly skipsValidator: boolean | undefined;
@@ -58,7 +58,7 @@ const noDocuments: DocumentCursor = { isExhausted: true, next: () => [], close: 
  * a synchronous transaction cannot await a rejection.
  */
 export function writePipelineOutput(
-  parts: UpdateParts,
+  parts: UpdateDependencies,
   context: CallContext,
   { reader, end, environment, skipsValidator, deadline, newIds }: PipelineOutput,
 ): Promise<DocumentCursor> {
@@ -98,8 +98,8 @@ interface ResultWriter {
 }
 
 async function writeAll(
-  { shard, clock }: UpdateParts,
-  reader: StepReader<Buffer>,
+  { shard, clock }: UpdateDependencies,
+  reader: TimeSlicedReader<Buffer>,
   writer: ResultWriter,
 ): Promise<void> {
   writer.begin();
@@ -123,7 +123,7 @@ async function writeAll(
 }
 
 interface Target extends Omit<PipelineOutput, "reader" | "end"> {
-  readonly parts: UpdateParts;
+  readonly parts: UpdateDependencies;
   readonly context: CallContext;
   readonly namespace: SessionNamespace;
 }
@@ -133,7 +133,7 @@ const temporary: BsonDocument = new Map([["temp", true]]);
 const temporaryName = "tmp.out.";
 
 /** Drops the temporary buckets that $out left behind when the database stopped. */
-export function dropUnfinishedOutBuckets({ shard, buckets, warn }: LeftoverParts): void {
+export function dropUnfinishedOutBuckets({ shard, buckets, warn }: OutCleanupDependencies): void {
   const isLeft = ({ name, settings }: Bucket): boolean => {
     return name.startsWith(temporaryName) && settings.others?.get("temp") === true;
   };
@@ -147,7 +147,7 @@ export function dropUnfinishedOutBuckets({ shard, buckets, warn }: LeftoverParts
   });
 }
 
-type LeftoverParts = Pick<UpdateParts, "shard" | "buckets"> & {
+type OutCleanupDependencies = Pick<UpdateDependencies, "shard" | "buckets"> & {
   readonly warn: (message: string) => void;
 };
 
@@ -206,7 +206,7 @@ class OutWriter implements ResultWriter {
     const validator = validatorOf(this.#find(parts.shard.tip), skipsValidator);
     if (validator === undefined) return;
     for (const document of documents)
-      yield* computeWithPauses((each) => validator.prepare(each), document);
+      yield* computeYieldingIfSlow((each) => validator.prepare(each), document);
   }
 
   end(): void {
@@ -313,7 +313,7 @@ class MergeWriter implements ResultWriter {
   #mergeSome(tx: Transaction, sources: readonly Source[]): number {
     const { parts, namespace, skipsValidator } = this.#target;
     const bucket = parts.buckets.findOrCreate(tx, namespace, this.#name);
-    const workMax = workMeter.done + OPERATION_WORK_MAX;
+    const workMax = workMeter.done + OPERATION_WORK_UNITS_MAX;
     return parts.buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
       let count = 0;
       for (const source of sources) {

@@ -5,7 +5,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
-import { SLICE_MS } from "./step-reader.ts";
+import { QUERY_TIME_SLICE_MS } from "./step-reader.ts";
 
 export class YieldingCursor implements DocumentCursor {
   readonly #cursor: DocumentCursor;
@@ -27,7 +27,7 @@ export class YieldingCursor implements DocumentCursor {
   next(count: number, bytesMax: number): MaybePromise<readonly Buffer[]> {
     const now = this.#clock.monotonic();
     this.#began ??= now;
-    if (now - this.#began <= SLICE_MS) return this.#cursor.next(count, bytesMax);
+    if (now - this.#began <= QUERY_TIME_SLICE_MS) return this.#cursor.next(count, bytesMax);
     return new Promise<void>((resolve) => this.#clock.soon(resolve)).then(() => {
       this.#began = this.#clock.monotonic();
       return this.#cursor.next(count, bytesMax);

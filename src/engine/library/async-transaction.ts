@@ -2,7 +2,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { checkShape, text } from "../common/shape.ts";
 import type { BucketApi } from "../documents/library/bucket-api.ts";
-import { bucketApi } from "../documents/library/bucket.ts";
+import { createBucketApi } from "../documents/library/bucket.ts";
 import type { DocumentSource } from "../documents/library/document-source.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
@@ -99,7 +99,7 @@ export function checkedTransaction(data: TransactionData, calls: AwaitedCalls): 
     bucket: <T extends object>(name: string, namespace?: string) => {
       checkBucketName(name);
       if (namespace !== undefined) checkNamespace(namespace, "bucket");
-      const checked = checkedRemoteBucket(bucketApi(data.documents(namespace), name));
+      const checked = checkedRemoteBucket(createBucketApi(data.documents(namespace), name));
       return calls.watched(checked, "bucket.") as Omit<BucketApi<T>, "watch">;
     },
     series: (database) => {

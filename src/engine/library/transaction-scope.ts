@@ -8,7 +8,7 @@ import { createEventsScope } from "../events/events-scope.ts";
 import { keysScope } from "../keys/keys-scope.ts";
 import { zmapScope } from "../keys/zmap-scope.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
-import { seriesScope } from "../series/statements/series-api.ts";
+import { createSeriesScope } from "../series/statements/series-api.ts";
 import type { CoreScope } from "./database-api.ts";
 import { keyContext } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
@@ -30,6 +30,6 @@ export function transactionScope(tx: Transaction, parts: TransactionScopeParts):
     zmap: (namespace = globalNamespace.name) => zmapScope(tx, new ZMapKeyspace(idOf(namespace))),
     keys: (namespace = globalNamespace.name) => keysScope(tx, keyContext(tx, keys, namespace)),
     bucket: (name, namespace = globalNamespace.name) => buckets.scope(tx, { namespace, name }),
-    series: (database) => seriesScope(tx, series, database),
+    series: (database) => createSeriesScope(tx, series, database),
   };
 }

@@ -4,7 +4,11 @@
  */
 import type { Key } from "../../base/key.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
-import { chunkPrefix, prefixKeyRange, windowPrefix } from "../../models/series/catalog/rows.ts";
+import {
+  chunkPrefix,
+  prefixKeyRange,
+  windowStatsPrefix,
+} from "../../models/series/catalog/rows.ts";
 import { policyOfChunk } from "../../models/series/points/chunk.ts";
 import { readWindows } from "../../models/series/points/window-stats.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -70,7 +74,7 @@ export class PointStorageMeter {
     const add = (policyId: number, more: number): void => {
       bytes.set(policyId, (bytes.get(policyId) ?? 0) + more);
     };
-    yield* this.#read(windowPrefix, (key) => {
+    yield* this.#read(windowStatsPrefix, (key) => {
       const [window] = readWindows(shard.tip, { start: key, end: `${key}\0` });
       if (window !== undefined) add(window.policyId, window.stats.bytes);
     });

@@ -16,7 +16,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { ThrottledWarnings } from "../common/throttled-warnings.ts";
 import type { Point } from "../series/results/point-lines.ts";
-import { serverDatabase } from "../series/state/server-database.ts";
+import { serverStatsDatabaseName } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
 import { TimeBudget } from "./budget.ts";
 import type { MonitorParts } from "./budget.ts";
@@ -121,10 +121,12 @@ export class RateHistory {
     for (const point of [...own, ...others]) add(sums, point);
     const points: Point[] = [...sums.values()];
     if (points.length === 0) return;
-    const database = this.#parts.series(serverDatabase);
+    const database = this.#parts.series(serverStatsDatabaseName);
     await database.write(points).catch(async (error: unknown) => {
       if (!isCronosError(error, "NOT_FOUND")) throw error;
-      await database.query(`CREATE DATABASE ${serverDatabase} WITH DURATION ${KEPT} NAME week`);
+      await database.query(
+        `CREATE DATABASE ${serverStatsDatabaseName} WITH DURATION ${KEPT} NAME week`,
+      );
       await database.write(points);
     });
   }

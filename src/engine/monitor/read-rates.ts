@@ -2,7 +2,7 @@
  * Reads the statistics recorded by rate-history.ts, summed over the topics that a viewer may see.
  */
 import { isCronosError } from "../../base/errors.ts";
-import { serverDatabase } from "../series/state/server-database.ts";
+import { serverStatsDatabaseName } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
 import { toTagValue } from "./rate-history.ts";
 import type { MonitorViewer } from "./viewer.ts";
@@ -108,7 +108,7 @@ async function queryMeasurement({ series }: RatesSource, question: MeasurementQu
     group: toTagValue(group ?? ""),
   };
   type Row = Readonly<Partial<Record<RateName, number | null>>> & { readonly time: number };
-  return series(serverDatabase)
+  return series(serverStatsDatabaseName)
     .query<Row>(text, { params })
     .catch((error: unknown) => {
       // NOT_FOUND means that no statistics have been recorded yet.

@@ -4,7 +4,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { SeriesAccess } from "./series-access.ts";
-import { seriesCredentials } from "../series/access/series-credentials.ts";
+import { parseSeriesCredentials } from "../series/access/series-credentials.ts";
 import type { SeriesApiKeys } from "../series/access/series-keys.ts";
 
 export type ApiKeyOperations = Pick<SeriesApiKeys, "create" | "list" | "drop">;
@@ -19,7 +19,7 @@ export function guardedSeriesKeys(
   { header, client }: { readonly header: string | undefined; readonly client: string },
 ): ApiKeyOperations {
   const check = (): void => {
-    const caller = access.authenticate(seriesCredentials(new Map(), header), client);
+    const caller = access.authenticate(parseSeriesCredentials(new Map(), header), client);
     if (caller !== "nobody" && caller.isAdmin) return;
     throw new CronosError("PERMISSION_DENIED", "API keys need an administrator of time series");
   };

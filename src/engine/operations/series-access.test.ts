@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { openQueryFixture } from "../../../test/support/query-fixture.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import type { SeriesCaller } from "./series-access.ts";
-import { seriesCredentials } from "../series/access/series-credentials.ts";
+import { parseSeriesCredentials } from "../series/access/series-credentials.ts";
 
 async function setUp() {
   const fixture = await openQueryFixture();
@@ -13,7 +13,7 @@ async function setUp() {
   await ask("GRANT READ ON db TO rd; GRANT WRITE ON db TO wr");
   await ask("CREATE USER ad WITH PASSWORD 'x' WITH ALL PRIVILEGES");
   const caller = (token: string): SeriesCaller => {
-    return access.authenticate(seriesCredentials(new Map(), `Token ${token}`), "");
+    return access.authenticate(parseSeriesCredentials(new Map(), `Token ${token}`), "");
   };
   const refusal = (who: SeriesCaller, text: string): string => {
     try {

@@ -22,7 +22,7 @@ import type { SeriesCredentials } from "../series/access/series-credentials.ts";
 import type { SeriesApiKeys } from "../series/access/series-keys.ts";
 import type { SeriesPrincipal } from "../series/access/series-principal.ts";
 import { keyPrincipal, userPrincipal } from "../series/access/series-principal.ts";
-import { measurementsRead, requiredPrivileges } from "../series/access/series-privileges.ts";
+import { measurementsReadBy, requiredPrivileges } from "../series/access/series-privileges.ts";
 import { mayConsume } from "./series-work-permissions.ts";
 import type { Account, Users } from "../auth/users.ts";
 
@@ -270,7 +270,7 @@ export class SeriesAccess {
     }
     const { pattern } = caller;
     if (pattern === undefined) return undefined;
-    const isWithin = measurementsRead(statement)?.every(({ name, regex }) => {
+    const isWithin = measurementsReadBy(statement)?.every(({ name, regex }) => {
       return regex === undefined && pattern.matches(name);
     });
     return isWithin === true ? undefined : `measurements by name that match /${pattern.source}/`;

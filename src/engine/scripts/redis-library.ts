@@ -5,7 +5,7 @@ import type { Arguments } from "../../lua/library/arguments.ts";
 import {
   chargeAllocation,
   checkDeadline,
-  reserveStack,
+  requireStackSpace,
   chargeSteps,
 } from "../../lua/runtime/meter.ts";
 import { truncateAtNul, formatNumber, toNumber, toText } from "../../lua/runtime/numbers.ts";
@@ -142,7 +142,7 @@ function wordsOf(args: Value[]): readonly string[] | Table {
   }
   chargeSteps(COMMAND_STEPS);
   chargeAllocation(bytes);
-  reserveStack();
+  requireStackSpace();
   return args as string[];
 }
 
@@ -167,7 +167,7 @@ function log([first, ...parts]: Arguments): CallResults {
   if (!(level >= 0 && level <= LOG_WARNING)) throwRedisError("Invalid debug level.");
   if (level < LOG_WARNING) return noValues;
   chargeSteps(COMMAND_STEPS * parts.length);
-  reserveStack();
+  requireStackSpace();
   const text = parts.flatMap((part) => toText(part)?.slice(0, LOGGED_BYTES_MAX) ?? []).join(" ");
   redisState().warn?.(Buffer.from(text.slice(0, LOGGED_BYTES_MAX), "latin1").toString());
   return noValues;

@@ -6,7 +6,7 @@ import { getHeapStatistics } from "node:v8";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { SOURCE_BYTES_MAX } from "../../lua/compiler/parse.ts";
 import { LimitExceeded } from "../../lua/runtime/meter.ts";
-import type { ResourceGauges, Limits } from "../../lua/runtime/meter.ts";
+import type { ResourceGauges, ScriptLimits } from "../../lua/runtime/meter.ts";
 import { runLua } from "../../lua/runtime/state.ts";
 import type { Value } from "../../lua/runtime/values.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -91,7 +91,7 @@ export class Scripts {
   readonly #warn: (message: string) => void;
   /** The compiled scripts by SHA-1, least recently used first. */
   readonly #cache = new Map<string, Cached>();
-  #limits: Limits;
+  #limits: ScriptLimits;
   #cachedBytes = 0;
   #added = 0;
   #generation = 0;
@@ -271,7 +271,7 @@ function heapBytes(): number {
   return heap.used_heap_size + heap.external_memory;
 }
 
-function limitsOf(settings: EngineSettings): Limits {
+function limitsOf(settings: EngineSettings): ScriptLimits {
   return {
     steps: settings.scriptStepsMax,
     memoryBytes: settings.scriptMemoryBytes,
@@ -280,7 +280,7 @@ function limitsOf(settings: EngineSettings): Limits {
   };
 }
 
-function limitError({ limit }: LimitExceeded, limits: Limits): CronosError {
+function limitError({ limit }: LimitExceeded, limits: ScriptLimits): CronosError {
   const reasons = {
     steps: `it took more than ${limits.steps} steps (--script-max-steps)`,
     memoryBytes: `it needed more than ${limits.memoryBytes} bytes (--script-max-memory)`,

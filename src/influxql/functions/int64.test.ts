@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addInt, multiplyInt, remainderInt, toInt, truncateToInt } from "./int64.ts";
+import { addInt, multiplyInt, remainderInt, wrapToInt64, truncateToInt } from "./int64.ts";
 
 const maxInt = 2n ** 63n - 1n;
 
@@ -9,7 +9,7 @@ test("integers wrap as int64 and are doubles while they are safe", () => {
   assert.equal(addInt(2 ** 53 - 1, 1), 2n ** 53n);
   assert.equal(addInt(maxInt, 1), -(2n ** 63n));
   assert.equal(multiplyInt(-1, 0), 0);
-  assert.equal(toInt(5n), 5);
+  assert.equal(wrapToInt64(5n), 5);
   assert.equal(remainderInt(-7, 3), -1);
   assert.equal(remainderInt(7, 0), 0);
   assert.equal(truncateToInt(-2.7), -2);

@@ -8,7 +8,7 @@ import { INT64_MIN } from "../../base/bigints.ts";
 export type Int = number | bigint;
 
 /** Wraps `value` to an int64, and returns it as a double if that is exact. */
-export function toInt(value: bigint): Int {
+export function wrapToInt64(value: bigint): Int {
   return toNumberIfSafe(BigInt.asIntN(64, value));
 }
 
@@ -16,7 +16,7 @@ export function toInt(value: bigint): Int {
  * Wraps `value` to a uint64. Signed and unsigned sums, differences and products have the same bits,
  * so they are computed as int64 and then converted here.
  */
-export function toUnsigned(value: Int): Int {
+export function wrapToUint64(value: Int): Int {
   if (typeof value === "number" && value >= 0 && Number.isSafeInteger(value)) return value;
   return toNumberIfSafe(BigInt.asUintN(64, BigInt(value)));
 }
@@ -40,7 +40,7 @@ export function addInt(a: Int, b: Int): Int {
     const sum = a + b;
     if (Number.isSafeInteger(sum)) return sum;
   }
-  return toInt(BigInt(a) + BigInt(b));
+  return wrapToInt64(BigInt(a) + BigInt(b));
 }
 
 export function subtractInt(a: Int, b: Int): Int {
@@ -48,7 +48,7 @@ export function subtractInt(a: Int, b: Int): Int {
     const difference = a - b;
     if (Number.isSafeInteger(difference)) return difference;
   }
-  return toInt(BigInt(a) - BigInt(b));
+  return wrapToInt64(BigInt(a) - BigInt(b));
 }
 
 export function multiplyInt(a: Int, b: Int): Int {
@@ -57,19 +57,19 @@ export function multiplyInt(a: Int, b: Int): Int {
     // Adding 0 turns -0, which integers do not have, into 0.
     if (Number.isSafeInteger(product)) return product + 0;
   }
-  return toInt(BigInt(a) * BigInt(b));
+  return wrapToInt64(BigInt(a) * BigInt(b));
 }
 
 /** Returns the remainder with the sign of the dividend. In InfluxQL, a divisor of 0 gives 0. */
 export function remainderInt(a: Int, b: Int): Int {
   const divisor = BigInt(b);
-  return divisor === 0n ? 0 : toInt(BigInt(a) % divisor);
+  return divisor === 0n ? 0 : wrapToInt64(BigInt(a) % divisor);
 }
 
 export function applyBitwiseOperator(operator: "&" | "|" | "^", a: Int, b: Int): Int {
   const x = BigInt(a);
   const y = BigInt(b);
-  return toInt(operator === "&" ? x & y : operator === "|" ? x | y : x ^ y);
+  return wrapToInt64(operator === "&" ? x & y : operator === "|" ? x | y : x ^ y);
 }
 
 /** Truncates a float toward zero. As on amd64, a value out of range becomes the smallest int64. */
@@ -77,5 +77,5 @@ export function truncateToInt(value: number): Int {
   const whole = Math.trunc(value);
   if (Number.isSafeInteger(whole)) return whole + 0;
   if (!Number.isFinite(whole) || Math.abs(whole) >= 2 ** 63) return INT64_MIN;
-  return toInt(BigInt(whole));
+  return wrapToInt64(BigInt(whole));
 }

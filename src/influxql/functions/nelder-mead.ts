@@ -11,7 +11,7 @@ const REFLECTION = 1;
 const CONTRACTION = 0.5;
 const EXPANSION = 2;
 
-export interface Minimum {
+export interface NelderMeadResult {
   readonly value: number;
   readonly point: Float64Array;
 }
@@ -25,7 +25,10 @@ export interface NelderMeadOptions {
 type Objective = (point: Float64Array) => number;
 
 /** Minimizes `objective`, yielding after each step because evaluating it may be slow. */
-export function* minimize(objective: Objective, options: NelderMeadOptions): PausableWork<Minimum> {
+export function* minimize(
+  objective: Objective,
+  options: NelderMeadOptions,
+): PausableWork<NelderMeadResult> {
   const corners = firstSimplex(options.start);
   const values = new Float64Array(corners.length);
   for (const [corner, point] of corners.entries()) {

@@ -10,13 +10,13 @@
 import type { PointFunction } from "./point-function.ts";
 import { floatOf } from "./point-function.ts";
 
-export type WarmUp = "exponential" | "simple" | "none";
+export type IndicatorWarmUpMode = "exponential" | "simple" | "none";
 
 export interface IndicatorOptions {
   readonly period: number;
   /** The number of initial values to drop, or -1 for the indicator's warm-up length. */
   readonly hold: number;
-  readonly warmUp: WarmUp;
+  readonly warmUp: IndicatorWarmUpMode;
 }
 
 interface Indicator {

@@ -6,7 +6,7 @@
  * the previous one. difference and cumulative_sum preserve integers, which wrap as int64. In
  * descending order, derivative negates the elapsed time, but elapsed does not.
  */
-import { addInt, toNumberIfSafe, subtractInt, toUnsigned } from "./int64.ts";
+import { addInt, toNumberIfSafe, subtractInt, wrapToUint64 } from "./int64.ts";
 import type { FieldValue, PointFunction } from "./point-function.ts";
 import { floatOf, intOf } from "./point-function.ts";
 
@@ -51,7 +51,7 @@ export function makeDifference(options: DifferenceOptions): PointFunction {
       if (last === undefined) return;
       const change = changeOf(value, last.value, options);
       if (options.isNonNegative && change < 0) return;
-      emit(time, options.isUnsigned === true ? toUnsigned(change) : change);
+      emit(time, options.isUnsigned === true ? wrapToUint64(change) : change);
     },
   };
 }
@@ -67,7 +67,7 @@ export function makeCumulativeSum(isInteger: boolean, isUnsigned = false): Point
   return {
     push(time, value, emit) {
       sum = isInteger ? addInt(sum, intOf(value)) : Number(sum) + floatOf(value);
-      emit(time, isUnsigned ? toUnsigned(sum) : sum);
+      emit(time, isUnsigned ? wrapToUint64(sum) : sum);
     },
   };
 }

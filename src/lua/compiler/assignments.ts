@@ -25,13 +25,13 @@ interface FieldTarget {
  * Returns a function that initializes a local. Each run creates a new cell, so earlier closures
  * keep theirs.
  */
-export function localInitializer({ slot, isCell }: LocalVariable): VariableSetter {
+export function createLocalInitializer({ slot, isCell }: LocalVariable): VariableSetter {
   if (isCell) return (frame, value) => void (frame.slots[slot] = { value });
   return (frame, value) => void (frame.slots[slot] = value);
 }
 
 export function declareLocals(names: readonly ast.Identifier[], scope: Scope): VariableSetter[] {
-  return names.map((node) => localInitializer(scope.declare(node.name, node)));
+  return names.map((node) => createLocalInitializer(scope.declare(node.name, node)));
 }
 
 export function compileLocal(
@@ -123,7 +123,7 @@ function compileTarget(
     const at = variable;
     return (frame, value) => void ((frame.upvalues[at] as UpvalueCell).value = value);
   }
-  if (!variable.isCell) return localInitializer(variable);
+  if (!variable.isCell) return createLocalInitializer(variable);
   const { slot } = variable;
   return (frame, value) => void ((frame.slots[slot] as UpvalueCell).value = value);
 }

@@ -11,9 +11,9 @@ import {
   conditionalBreak,
   expressionStatement,
   endlessLoop,
-  genericLoop,
+  genericForStatement,
   noopStatement,
-  numericLoop,
+  numericForStatement,
   returnStatement,
   blockStatement,
 } from "./control.ts";
@@ -23,7 +23,7 @@ import {
   compileList,
   compileValue,
   constantExpression,
-  fixedExpressionList,
+  fixedLengthExpressionList,
   isCall,
   isMultiValue,
 } from "./expressions.ts";
@@ -216,13 +216,18 @@ function compileFor(node: ast.ForNumericStatement | ast.ForGenericStatement, sco
   const bound = (part: ast.Expression | null) =>
     part ? compileValue(part, scope) : constantExpression(1);
   const header = isNumeric
-    ? fixedExpressionList([node.start, node.end, node.step].map(bound))
+    ? fixedLengthExpressionList([node.start, node.end, node.step].map(bound))
     : compileList(node.iterators, scope);
   const names = isNumeric ? [node.variable] : node.variables;
   const site = scope.site(must(names[0]));
   return scope.block(() => {
     const variables = declareLocals(names, scope);
     const body = block(scope, () => compileAll(node.body, scope));
-    return (isNumeric ? numericLoop : genericLoop)({ header, variables, body, site });
+    return (isNumeric ? numericForStatement : genericForStatement)({
+      header,
+      variables,
+      body,
+      site,
+    });
   });
 }

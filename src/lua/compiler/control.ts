@@ -91,7 +91,7 @@ export interface ForLoop {
   readonly site: SourceLocation;
 }
 
-export function numericLoop({ header, variables, body, site }: ForLoop): CompiledStatement {
+export function numericForStatement({ header, variables, body, site }: ForLoop): CompiledStatement {
   const store = variables[0] as VariableSetter;
   const numberOf = (value: Value, role: string): number => {
     const number = toNumber(value);
@@ -113,7 +113,7 @@ export function numericLoop({ header, variables, body, site }: ForLoop): Compile
   };
 }
 
-export function genericLoop({ header, variables, body, site }: ForLoop): CompiledStatement {
+export function genericForStatement({ header, variables, body, site }: ForLoop): CompiledStatement {
   return (frame) => {
     const [iterator, subject, first] = header(frame);
     for (let control = first; ;) {

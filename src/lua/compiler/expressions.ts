@@ -3,7 +3,7 @@ import type * as ast from "luaparse";
 import { must } from "../../base/assert.ts";
 import { call } from "../runtime/calls.ts";
 import { chargeAllocation } from "../runtime/meter.ts";
-import { checkKey, indexValue, lengthOf, negate } from "../runtime/operators.ts";
+import { checkTableKey, getIndexedValue, lengthOf, negate } from "../runtime/operators.ts";
 import type { SourceLocation } from "../runtime/state.ts";
 import {
   Closure,
@@ -11,7 +11,7 @@ import {
   isTruthy,
   resultsToArray,
   Table,
-  VALUE_BYTES,
+  BYTES_PER_ARRAY_ELEMENT,
 } from "../runtime/values.ts";
 import type { UpvalueCell, CallResults, Value } from "../runtime/values.ts";
 import { binaryOperators } from "./binary-operators.ts";
@@ -114,7 +114,7 @@ function compileVariable(node: ast.Identifier, scope: Scope): CompiledExpression
     const { globals } = scope.unit;
     const name = interned(node.name);
     const site = scope.site(node);
-    return () => indexValue(globals, name, site);
+    return () => getIndexedValue(globals, name, site);
   }
   const slot = typeof variable === "number" ? variable : variable.slot;
   if (typeof variable === "number") return (frame) => (frame.upvalues[slot] as UpvalueCell).value;
@@ -135,7 +135,7 @@ function indexing(
   key: CompiledExpression,
   site: SourceLocation,
 ): CompiledExpression {
-  return (frame) => indexValue(base(frame), key(frame), site);
+  return (frame) => getIndexedValue(base(frame), key(frame), site);
 }
 
 function compileUnary(node: ast.UnaryExpression, scope: Scope): CompiledExpression {
@@ -176,9 +176,9 @@ export function compileList(
 ): CompiledExpression<Value[]> {
   const last = nodes.at(-1);
   if (last === undefined || !isMultiValue(last, scope, parent)) {
-    return fixedExpressionList(compileEach(nodes, scope));
+    return fixedLengthExpressionList(compileEach(nodes, scope));
   }
-  const head = fixedExpressionList(compileEach(nodes.slice(0, -1), scope));
+  const head = fixedLengthExpressionList(compileEach(nodes.slice(0, -1), scope));
   const rest = compileMultiValue(last, scope);
   return (frame) => appendResults(head(frame), rest(frame));
 }
@@ -188,7 +188,7 @@ function compileEach(nodes: readonly ast.Expression[], scope: Scope): CompiledEx
   return nodes.map((node) => compileValue(node, scope));
 }
 
-export function fixedExpressionList(
+export function fixedLengthExpressionList(
   parts: readonly CompiledExpression[],
 ): CompiledExpression<Value[]> {
   const [a, b, c, d, more] = parts;
@@ -198,7 +198,7 @@ export function fixedExpressionList(
   if (d === undefined) return (frame) => [a(frame), b(frame), c(frame)];
   if (more === undefined) return (frame) => [a(frame), b(frame), c(frame), d(frame)];
   return (frame) => {
-    chargeAllocation(VALUE_BYTES * parts.length);
+    chargeAllocation(BYTES_PER_ARRAY_ELEMENT * parts.length);
     const values = new Array<Value>(parts.length);
     for (let at = 0; at < parts.length; at++) values[at] = (parts[at] as CompiledExpression)(frame);
     return values;
@@ -207,7 +207,7 @@ export function fixedExpressionList(
 
 function appendResults(values: Value[], results: CallResults): Value[] {
   const more = resultsToArray(results);
-  chargeAllocation(VALUE_BYTES * more.length);
+  chargeAllocation(BYTES_PER_ARRAY_ELEMENT * more.length);
   for (const value of more) values.push(value);
   return values;
 }
@@ -235,7 +235,7 @@ export function compileCall(
     const lookup = scope.site(base, base.base);
     return (frame) => {
       const self = receiver(frame);
-      const method = indexValue(self, name, lookup);
+      const method = getIndexedValue(self, name, lookup);
       const args = [self, ...list(frame)];
       if (!isTail || !(method instanceof Closure)) return call(method, args, site);
       frame.tailCallee = method;
@@ -271,12 +271,12 @@ function compileTable(node: ast.TableConstructorExpression, scope: Scope): Compi
   return (frame) => {
     const items: Value[] = [];
     const entries: Value[] = [];
-    chargeAllocation(2 * VALUE_BYTES * fields.length);
+    chargeAllocation(2 * BYTES_PER_ARRAY_ELEMENT * fields.length);
     for (const { key, value } of fields) {
       if (key === undefined) appendResults(items, value(frame));
       else {
         entries.push(key(frame), value(frame) as Value);
-        checkKey(entries.at(-2), site);
+        checkTableKey(entries.at(-2), site);
       }
     }
     const { length } = items;

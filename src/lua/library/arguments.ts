@@ -9,9 +9,9 @@ export type Arguments = readonly Value[];
 export type LibraryFunctions = Readonly<Record<string, NativeFunction>>;
 
 /** The maximum number of arguments plus results of a library function, as in Lua. */
-export const VALUES_MAX = 8_000;
+export const CALL_VALUES_MAX = 8_000;
 
-export function badArgument(at: number, reason: string): LuaError {
+export function badArgumentError(at: number, reason: string): LuaError {
   const { kind, name = "?" } = luaRunState.site?.operands[0] ?? {};
   const position = kind === "method" ? at : at + 1;
   if (position === 0) return libraryError(`calling '${name}' on bad self (${reason})`);
@@ -20,11 +20,11 @@ export function badArgument(at: number, reason: string): LuaError {
 
 export function throwWrongType(args: Arguments, at: number, expected: string): never {
   const actual = at < args.length ? typeName(args[at]) : "no value";
-  throw badArgument(at, `${expected} expected, got ${actual}`);
+  throw badArgumentError(at, `${expected} expected, got ${actual}`);
 }
 
 export function requiredArgument(args: Arguments, at: number): Value {
-  if (at >= args.length) throw badArgument(at, "value expected");
+  if (at >= args.length) throw badArgumentError(at, "value expected");
   return args[at];
 }
 

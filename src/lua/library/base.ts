@@ -2,8 +2,14 @@
 import { callFromLibrary, metamethod, metatableOf, protectedCall } from "../runtime/calls.ts";
 import { chargeAllocation, meter, chargeSteps } from "../runtime/meter.ts";
 import { truncateAtNul, toNumber, toText, trimSpace } from "../runtime/numbers.ts";
-import { checkKey, rawEquals } from "../runtime/operators.ts";
-import { libraryError, LuaError, lazyPerRun, luaRunState, withPosition } from "../runtime/state.ts";
+import { checkTableKey, rawEquals } from "../runtime/operators.ts";
+import {
+  libraryError,
+  LuaError,
+  lazyPerRun,
+  luaRunState,
+  prefixWithSourceLocation,
+} from "../runtime/state.ts";
 import {
   firstResult,
   isFunction,
@@ -12,16 +18,16 @@ import {
   noValues,
   Table,
   typeName,
-  VALUE_BYTES,
+  BYTES_PER_ARRAY_ELEMENT,
 } from "../runtime/values.ts";
 import type { CallResults, Value } from "../runtime/values.ts";
 import {
-  badArgument,
+  badArgumentError,
   int32Argument,
   stringArgument,
   tableArgument,
   requiredArgument,
-  VALUES_MAX,
+  CALL_VALUES_MAX,
   requireWritableTable,
 } from "./arguments.ts";
 import type { Arguments, LibraryFunctions } from "./arguments.ts";
@@ -56,7 +62,7 @@ export const baseFunctions: LibraryFunctions = {
     const table = tableArgument(args, 0);
     const key = requiredArgument(args, 1);
     const value = requiredArgument(args, 2);
-    checkKey(key);
+    checkTableKey(key);
     return requireWritableTable(table).set(key, value);
   },
   select,
@@ -77,7 +83,7 @@ function collectgarbage(args: Arguments): CallResults {
   if (option === "count") return meter.allocatedBytes / 1024;
   if (option === "step") return true;
   if (["collect", "stop", "restart", "setpause", "setstepmul"].includes(option)) return 0;
-  throw badArgument(0, `invalid option '${option}'`);
+  throw badArgumentError(0, `invalid option '${option}'`);
 }
 
 function error(args: Arguments): never {
@@ -85,7 +91,7 @@ function error(args: Arguments): never {
   const message = toText(args[0]);
   if (message === undefined || level <= 0) throw new LuaError(args[0]);
   const site = level === 1 ? luaRunState.site : luaRunState.callers[meter.depth - level + 1];
-  throw new LuaError(withPosition(message, site));
+  throw new LuaError(prefixWithSourceLocation(message, site));
 }
 
 function next(args: Arguments): CallResults {
@@ -133,7 +139,7 @@ function select(args: Arguments): CallResults {
   if (typeof args[0] === "string" && args[0].startsWith("#")) return args.length - 1;
   const position = int32Argument(args, 0);
   const start = position < 0 ? args.length + position : position;
-  if (start < 1) throw badArgument(0, "index out of range");
+  if (start < 1) throw badArgumentError(0, "index out of range");
   return args.slice(start);
 }
 
@@ -141,7 +147,7 @@ function setmetatable(args: Arguments): CallResults {
   const table = tableArgument(args, 0);
   const metatable = args[1];
   if (args.length < 2 || (metatable !== undefined && !(metatable instanceof Table))) {
-    throw badArgument(1, "nil or table expected");
+    throw badArgumentError(1, "nil or table expected");
   }
   if (metamethod(table, "__metatable") !== undefined) {
     throw libraryError("cannot change a protected metatable");
@@ -154,7 +160,7 @@ function tonumber(args: Arguments): CallResults {
   const base = int32Argument(args, 1, 10);
   if (base === 10) return toNumber(requiredArgument(args, 0));
   const given = stringArgument(args, 0);
-  if (base < 2 || base > 36) throw badArgument(1, "base out of range");
+  if (base < 2 || base > 36) throw badArgumentError(1, "base out of range");
   chargeSteps(10 * given.length);
   // Mimic C's strtoul(), which saturates on overflow and wraps negative numbers around 2^64.
   const text = trimSpace(truncateAtNul(given));
@@ -186,8 +192,8 @@ function unpack(args: Arguments): CallResults {
   const first = int32Argument(args, 1, 1);
   const count = int32Argument(args, 2, table.length) - first + 1;
   if (count <= 0) return noValues;
-  if (count + args.length > VALUES_MAX) throw libraryError("too many results to unpack");
-  chargeAllocation(VALUE_BYTES * count);
+  if (count + args.length > CALL_VALUES_MAX) throw libraryError("too many results to unpack");
+  chargeAllocation(BYTES_PER_ARRAY_ELEMENT * count);
   const values: Value[] = [];
   for (let at = 0; at < count; at++) values.push(table.get(first + at));
   return values;

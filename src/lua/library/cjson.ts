@@ -3,7 +3,7 @@ import { chargeAllocation } from "../runtime/meter.ts";
 import { lazyPerRun } from "../runtime/state.ts";
 import { tableOf } from "../runtime/values.ts";
 import type { NativeFunction, Value } from "../runtime/values.ts";
-import { badArgument, int32Argument, stringArgument } from "./arguments.ts";
+import { badArgumentError, int32Argument, stringArgument } from "./arguments.ts";
 import type { Arguments } from "./arguments.ts";
 import { JsonDecoder } from "./json-decoder.ts";
 import type { DecoderSettings } from "./json-decoder.ts";
@@ -39,7 +39,7 @@ export function cjsonFields(settings = lazyPerRun(defaults)): Record<string, Val
     (...options: readonly Option[]): NativeFunction =>
     (args) => {
       if (args.length > options.length)
-        throw badArgument(options.length, "found too many arguments");
+        throw badArgumentError(options.length, "found too many arguments");
       return options.map((option, at) => option(settings(), args, at));
     };
   return {
@@ -68,7 +68,7 @@ export function cjsonFields(settings = lazyPerRun(defaults)): Record<string, Val
 }
 
 function single(args: Arguments): Arguments {
-  if (args.length !== 1) throw badArgument(0, "expected 1 argument");
+  if (args.length !== 1) throw badArgumentError(0, "expected 1 argument");
   return args;
 }
 
@@ -76,7 +76,7 @@ function integer(name: NameOf<number>, min: number, max = 2 ** 31 - 1): Option {
   return (settings, args, at) => {
     const value = int32Argument(args, at, settings[name]);
     if (value >= min && value <= max) return (settings[name] = value);
-    throw badArgument(0, `expected integer between ${min} and ${max}`);
+    throw badArgumentError(0, `expected integer between ${min} and ${max}`);
   };
 }
 
@@ -88,6 +88,6 @@ function toggle(name: NameOf<boolean | "null">): Option {
     const word = stringArgument(args, at);
     if (word === "on" || word === "off") return (settings[name] = word === "on");
     if (word === "null" && name === "encodesInvalidNumbers") return (settings[name] = word);
-    throw badArgument(at, `invalid option '${word}'`);
+    throw badArgumentError(at, `invalid option '${word}'`);
   };
 }

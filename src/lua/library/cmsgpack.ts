@@ -1,10 +1,10 @@
 /** The cmsgpack library: MessagePack without the types bin and ext, as in Redis. */
 import { chargeSteps } from "../runtime/meter.ts";
-import { checkKey } from "../runtime/operators.ts";
+import { checkTableKey } from "../runtime/operators.ts";
 import { libraryError } from "../runtime/state.ts";
 import { Table } from "../runtime/values.ts";
 import type { CallResults, Value } from "../runtime/values.ts";
-import { badArgument, int32Argument, stringArgument, VALUES_MAX } from "./arguments.ts";
+import { badArgumentError, int32Argument, stringArgument, CALL_VALUES_MAX } from "./arguments.ts";
 import type { LibraryFunctions } from "./arguments.ts";
 import { substring, TextBuilder } from "./text-builder.ts";
 
@@ -15,7 +15,7 @@ const scratch = Buffer.alloc(9);
 
 export const cmsgpackFunctions: LibraryFunctions = {
   pack: (args) => {
-    if (args.length === 0) throw badArgument(-1, "MessagePack pack needs input.");
+    if (args.length === 0) throw badArgumentError(-1, "MessagePack pack needs input.");
     const result = new TextBuilder();
     for (const value of args) pack(value, result, 0);
     return result.finish();
@@ -91,7 +91,7 @@ function unpack(data: string, limit: number, offset: number): CallResults {
   const values: Value[] = [];
   const count = isAll ? Infinity : limit;
   while (reader.at < data.length && values.length < count) {
-    if (values.push(reader.value()) < VALUES_MAX) continue;
+    if (values.push(reader.value()) < CALL_VALUES_MAX) continue;
     const advice = "use unpack_one or unpack_limit instead.";
     throw libraryError(`stack overflow (too many return values at once; ${advice})`);
   }
@@ -160,7 +160,7 @@ class Reader {
     for (let done = 0; done < count; done++) {
       const key = this.value();
       const value = this.value();
-      checkKey(key);
+      checkTableKey(key);
       table.set(key, value);
     }
     return table;

@@ -11,7 +11,7 @@ import {
   withoutTrailingZeros,
 } from "../runtime/numbers.ts";
 import { libraryError } from "../runtime/state.ts";
-import { badArgument, numberArgument, stringArgument } from "./arguments.ts";
+import { badArgumentError, numberArgument, stringArgument } from "./arguments.ts";
 import type { Arguments } from "./arguments.ts";
 import { TextBuilder } from "./text-builder.ts";
 
@@ -47,7 +47,7 @@ export function format(args: Arguments): string {
       from = at + 2;
       continue;
     }
-    if (++argument >= args.length) throw badArgument(argument, "no value");
+    if (++argument >= args.length) throw badArgumentError(argument, "no value");
     const directive = readDirective(template, at + 1);
     const text = convert(directive, args, argument);
     const width = directive.type === "q" ? 0 : directive.width;

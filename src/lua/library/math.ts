@@ -4,7 +4,7 @@ import { power } from "../runtime/operators.ts";
 import { libraryError, lazyPerRun, luaRunState } from "../runtime/state.ts";
 import { noValues } from "../runtime/values.ts";
 import type { NativeFunction, CallResults } from "../runtime/values.ts";
-import { badArgument, int32Argument, numberArgument } from "./arguments.ts";
+import { badArgumentError, int32Argument, numberArgument } from "./arguments.ts";
 import type { Arguments, LibraryFunctions } from "./arguments.ts";
 
 const RADIANS_PER_DEGREE = Math.PI / 180;
@@ -89,6 +89,6 @@ function random(args: Arguments): CallResults {
   if (args.length > 2) throw libraryError("wrong number of arguments");
   const low = args.length === 1 ? 1 : int32Argument(args, 0);
   const high = int32Argument(args, args.length - 1);
-  if (low > high) throw badArgument(args.length - 1, "interval is empty");
+  if (low > high) throw badArgumentError(args.length - 1, "interval is empty");
   return Math.floor(fraction * (high - low + 1)) + low;
 }

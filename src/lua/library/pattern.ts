@@ -49,7 +49,7 @@ function isInClass(byte: number, letter: number): boolean {
 }
 
 /** Matches a pattern against a text. `at` is always a text offset, and `item` a pattern offset. */
-export class Matcher {
+export class PatternMatcher {
   /** The start offset of the most recent match. */
   start = 0;
   end = 0;

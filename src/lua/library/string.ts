@@ -2,22 +2,22 @@
 import { callFromLibrary } from "../runtime/calls.ts";
 import { chargeAllocation, chargeSteps, chargeByteScan } from "../runtime/meter.ts";
 import { truncateAtNul, toText } from "../runtime/numbers.ts";
-import { indexValue, STRING_BYTES } from "../runtime/operators.ts";
+import { getIndexedValue, STRING_OVERHEAD_BYTES } from "../runtime/operators.ts";
 import { libraryError } from "../runtime/state.ts";
 import { firstResult, isFunction, isTruthy, noValues, Table, typeName } from "../runtime/values.ts";
 import type { CallResults, Value } from "../runtime/values.ts";
 import {
-  badArgument,
+  badArgumentError,
   functionArgument,
   int32Argument,
   integerArgument,
   stringArgument,
-  VALUES_MAX,
+  CALL_VALUES_MAX,
 } from "./arguments.ts";
 import type { Arguments, LibraryFunctions } from "./arguments.ts";
 import { format } from "./format.ts";
-import { isLower, isUpper, Matcher } from "./pattern.ts";
-import { bytesOf, substring, TextBuilder } from "./text-builder.ts";
+import { isLower, isUpper, PatternMatcher } from "./pattern.ts";
+import { luaStringToBuffer, substring, TextBuilder } from "./text-builder.ts";
 
 const MATCHER_BYTES = 300;
 /**
@@ -41,16 +41,17 @@ export const stringFunctions: LibraryFunctions = {
   lower: (args) => switchCase(stringArgument(args, 0), isUpper),
   match: (args) => {
     const text = stringArgument(args, 0);
-    const matcher = new Matcher(text, stringArgument(args, 1));
+    const matcher = new PatternMatcher(text, stringArgument(args, 1));
     return matcher.search(searchStart(args, text)) ? matcher.capturesOrMatch() : undefined;
   },
   rep: (args) => {
     const text = stringArgument(args, 0);
     const bytes = text.length * Math.max(0, int32Argument(args, 1));
-    chargeAllocation(10 * STRING_BYTES + bytes);
+    chargeAllocation(10 * STRING_OVERHEAD_BYTES + bytes);
     return Buffer.alloc(bytes, text, "latin1").toString("latin1");
   },
-  reverse: (args) => Buffer.from(bytesOf(stringArgument(args, 0)).toReversed()).toString("latin1"),
+  reverse: (args) =>
+    Buffer.from(luaStringToBuffer(stringArgument(args, 0)).toReversed()).toString("latin1"),
   sub: (args) => {
     const text = stringArgument(args, 0);
     const start = Math.max(absolute(integerArgument(args, 1), text), 1);
@@ -76,7 +77,7 @@ function byte(args: Arguments): CallResults {
   const first = absolute(integerArgument(args, 1, 1), text);
   const end = Math.min(absolute(integerArgument(args, 2, first), text), text.length);
   const start = Math.max(first, 1) - 1;
-  if (end - start + args.length > VALUES_MAX) {
+  if (end - start + args.length > CALL_VALUES_MAX) {
     throw libraryError("stack overflow (string slice too long)");
   }
   const bytes: Value[] = [];
@@ -89,7 +90,7 @@ function char(args: Arguments): CallResults {
   const text = new TextBuilder();
   for (let at = 0; at < args.length; at++) {
     const code = int32Argument(args, at);
-    if (code < 0 || code > 0xff) throw badArgument(at, "invalid value");
+    if (code < 0 || code > 0xff) throw badArgumentError(at, "invalid value");
     text.add(String.fromCharCode(code));
   }
   return text.finish();
@@ -97,7 +98,7 @@ function char(args: Arguments): CallResults {
 
 function switchCase(text: string, isAffected: (byte: number) => boolean): string {
   chargeSteps(text.length);
-  const bytes = bytesOf(text);
+  const bytes = luaStringToBuffer(text);
   for (let at = 0; at < bytes.length; at++) {
     const code = bytes[at] as number;
     if (isAffected(code)) bytes[at] = code ^ 0x20;
@@ -113,7 +114,7 @@ function find(args: Arguments): CallResults {
   if (isTruthy(args[3]) || !/[$%(*+\-.?[^]/.test(truncateAtNul(pattern))) {
     return findPlain(text, pattern, from);
   }
-  const matcher = new Matcher(text, pattern);
+  const matcher = new PatternMatcher(text, pattern);
   return matcher.search(from) ? [matcher.start + 1, matcher.end, ...matcher.captures()] : undefined;
 }
 
@@ -131,7 +132,7 @@ function findPlain(text: string, needle: string, from: number): CallResults {
 
 function gmatch(args: Arguments): CallResults {
   chargeAllocation(MATCHER_BYTES);
-  const matcher = new Matcher(stringArgument(args, 0), stringArgument(args, 1), false);
+  const matcher = new PatternMatcher(stringArgument(args, 0), stringArgument(args, 1), false);
   let from = 0;
   return () => {
     if (!matcher.search(from)) return noValues;
@@ -142,14 +143,14 @@ function gmatch(args: Arguments): CallResults {
 
 function gsub(args: Arguments): CallResults {
   const text = stringArgument(args, 0);
-  const matcher = new Matcher(text, stringArgument(args, 1));
+  const matcher = new PatternMatcher(text, stringArgument(args, 1));
   const countMax = Math.min(
     int32Argument(args, 3, text.length + 1),
     matcher.isAnchored ? 1 : Infinity,
   );
   const template = toText(args[2]);
   if (template === undefined && !isFunction(args[2]) && !(args[2] instanceof Table)) {
-    throw badArgument(2, "string/function/table expected");
+    throw badArgumentError(2, "string/function/table expected");
   }
   const result = new TextBuilder();
   let count = 0;
@@ -165,16 +166,16 @@ function gsub(args: Arguments): CallResults {
   return [result.finish(), count];
 }
 
-function replacementFrom(source: Value, matcher: Matcher): string {
+function replacementFrom(source: Value, matcher: PatternMatcher): string {
   const value = isFunction(source)
     ? firstResult(callFromLibrary(source, matcher.capturesOrMatch()))
-    : indexValue(source, matcher.capture(0));
+    : getIndexedValue(source, matcher.capture(0));
   const text = isTruthy(value) ? toText(value) : matcher.matched;
   if (text === undefined) throw libraryError(`invalid replacement value (a ${typeName(value)})`);
   return text;
 }
 
-function expand(template: string, matcher: Matcher, result: TextBuilder): void {
+function expand(template: string, matcher: PatternMatcher, result: TextBuilder): void {
   let from = 0;
   for (let at = template.indexOf("%"); at >= 0; at = template.indexOf("%", from)) {
     result.add(template.slice(from, at));

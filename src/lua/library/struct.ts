@@ -4,14 +4,14 @@ import { truncateAtNul, toNumber, toUnsigned } from "../runtime/numbers.ts";
 import { libraryError } from "../runtime/state.ts";
 import type { CallResults, Value } from "../runtime/values.ts";
 import {
-  badArgument,
+  badArgumentError,
   integerArgument,
   numberArgument,
   stringArgument,
-  VALUES_MAX,
+  CALL_VALUES_MAX,
 } from "./arguments.ts";
 import type { Arguments, LibraryFunctions } from "./arguments.ts";
-import { bytesOf, substring, TextBuilder } from "./text-builder.ts";
+import { luaStringToBuffer, substring, TextBuilder } from "./text-builder.ts";
 
 const FIELD_STEPS = 40;
 const INTEGER_BYTES_MAX = 32;
@@ -39,7 +39,7 @@ function* fieldsOf(layout: string, { skipsUnknownLetters = false } = {}): Iterab
     const type = option.charAt(0);
     const size = option.length > 1 ? Number(option.slice(1)) : sizes.get(type);
     if (size === undefined && skipsUnknownLetters && /[a-z\d]/i.test(type)) continue;
-    if (size === undefined) throw badArgument(0, `invalid format option '${type}'`);
+    if (size === undefined) throw badArgumentError(0, `invalid format option '${type}'`);
     if (size >= 2 ** 31) throw libraryError("integral size overflow");
     if (type === "<" || type === ">") isLittleEndian = type === "<";
     else if (type === "!") {
@@ -62,9 +62,9 @@ function paddingAt(offset: number, { alignment }: Field): number {
 function sizeOf(args: Arguments): CallResults {
   let total = 0;
   for (const field of fieldsOf(stringArgument(args, 0), { skipsUnknownLetters: true })) {
-    if (field.type === "s") throw badArgument(0, "option 's' has no fixed size");
+    if (field.type === "s") throw badArgumentError(0, "option 's' has no fixed size");
     if (field.type === "c" && field.size === 0) {
-      throw badArgument(0, "option 'c0' has no fixed size");
+      throw badArgumentError(0, "option 'c0' has no fixed size");
     }
     total += paddingAt(total, field) + field.size;
   }
@@ -84,7 +84,7 @@ function pack(args: Value[]): CallResults {
     else if (type === "s") result.add(`${stringArgument(args, at++)}\0`);
     else if (type === "c") {
       const text = stringArgument(args, at++);
-      if (text.length < size) throw badArgument(at, "string too short");
+      if (text.length < size) throw badArgumentError(at, "string too short");
       result.add(size === 0 ? text : text.slice(0, size));
     } else result.add(packNumber(numberArgument(args, at++), field));
   }
@@ -104,7 +104,7 @@ function packNumber(value: number, field: Field): string {
 }
 
 function unpackNumber(packed: string, field: Field): number {
-  const bytes = bytesOf(inByteOrder(packed, field).padEnd(8, "\0"));
+  const bytes = luaStringToBuffer(inByteOrder(packed, field).padEnd(8, "\0"));
   if (field.type === "f") return bytes.readFloatLE();
   if (field.type === "d") return bytes.readDoubleLE();
   const bits = bytes.readBigUInt64LE();
@@ -116,16 +116,16 @@ function unpack(args: Arguments): CallResults {
   const layout = stringArgument(args, 0);
   const data = stringArgument(args, 1);
   let at = integerArgument(args, 2, 1) - 1;
-  if (at < 0) throw badArgument(2, "offset must be 1 or greater");
+  if (at < 0) throw badArgumentError(2, "offset must be 1 or greater");
   const take = (size: number): string => {
-    if (size < 0 || !(at + size <= data.length)) throw badArgument(1, "data string too short");
+    if (size < 0 || !(at + size <= data.length)) throw badArgumentError(1, "data string too short");
     return substring(data, at, (at += size));
   };
   // Even a layout without fields needs a valid offset.
   if (layout !== "") take(0);
   const values: Value[] = [];
   for (const field of fieldsOf(layout)) {
-    if (values.length >= VALUES_MAX) throw libraryError("stack overflow (too many results)");
+    if (values.length >= CALL_VALUES_MAX) throw libraryError("stack overflow (too many results)");
     at += paddingAt(at, field);
     const bytes = take(field.size);
     if (field.type === "s") {

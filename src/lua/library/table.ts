@@ -4,7 +4,13 @@ import { chargeAllocation, chargeSteps } from "../runtime/meter.ts";
 import { toText } from "../runtime/numbers.ts";
 import { isLess } from "../runtime/operators.ts";
 import { libraryError } from "../runtime/state.ts";
-import { firstResult, isTruthy, noValues, typeName, VALUE_BYTES } from "../runtime/values.ts";
+import {
+  firstResult,
+  isTruthy,
+  noValues,
+  typeName,
+  BYTES_PER_ARRAY_ELEMENT,
+} from "../runtime/values.ts";
 import type { CallResults, Value } from "../runtime/values.ts";
 import {
   functionArgument,
@@ -100,7 +106,7 @@ function remove(args: Arguments): CallResults {
 function sort(args: Arguments): CallResults {
   const table = tableArgument(args, 0);
   const order = args[1] === undefined ? undefined : functionArgument(args, 1);
-  chargeAllocation(2 * VALUE_BYTES * table.length);
+  chargeAllocation(2 * BYTES_PER_ARRAY_ELEMENT * table.length);
   const values = table.items.slice(0, table.length);
   // Sort indexes instead of values, because JavaScript never passes undefined (nil) to a
   // comparator. V8 only checks whether the result is negative, so one call of the order function is

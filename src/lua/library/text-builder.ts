@@ -1,6 +1,6 @@
 /** Builds a string from parts, within the limits of the run. */
 import { chargeAllocation, chargeSteps } from "../runtime/meter.ts";
-import { STRING_BYTES } from "../runtime/operators.ts";
+import { STRING_OVERHEAD_BYTES } from "../runtime/operators.ts";
 
 export class TextBuilder {
   length = 0;
@@ -8,13 +8,13 @@ export class TextBuilder {
 
   add(part: string): void {
     chargeSteps(3);
-    chargeAllocation(STRING_BYTES + part.length);
+    chargeAllocation(STRING_OVERHEAD_BYTES + part.length);
     this.length += part.length;
     this.#parts.push(part);
   }
 
   finish(): string {
-    chargeAllocation(STRING_BYTES + this.length);
+    chargeAllocation(STRING_OVERHEAD_BYTES + this.length);
     return this.#parts.join("");
   }
 }
@@ -24,11 +24,11 @@ export class TextBuilder {
  * bytes with the original.
  */
 export function substring(text: string, start: number, end: number): string {
-  chargeAllocation(STRING_BYTES);
+  chargeAllocation(STRING_OVERHEAD_BYTES);
   return text.slice(start, end);
 }
 
-export function bytesOf(text: string): Buffer {
-  chargeAllocation(10 * STRING_BYTES + text.length);
+export function luaStringToBuffer(text: string): Buffer {
+  chargeAllocation(10 * STRING_OVERHEAD_BYTES + text.length);
   return Buffer.from(text, "latin1");
 }

@@ -10,7 +10,7 @@
 import { assert } from "../../base/assert.ts";
 import { isError } from "../../base/any-realm.ts";
 
-export interface Limits {
+export interface ScriptLimits {
   readonly steps: number;
   readonly memoryBytes: number;
   /** The maximum depth of nested calls. */
@@ -27,7 +27,7 @@ export interface ResourceGauges {
  * Aborts a run and cannot be caught by Lua code. The limit "stack" is a JavaScript stack overflow.
  */
 export class LimitExceeded extends Error {
-  readonly limit: keyof Limits | "stack";
+  readonly limit: keyof ScriptLimits | "stack";
 
   constructor(limit: LimitExceeded["limit"]) {
     super(`Script exceeded a limit: ${limit}`);
@@ -41,11 +41,11 @@ const BYTES_PER_STEP = 32;
 const ALLOCATION_BYTES_MAX = 500 * 1024 * 1024;
 /** Up to this nesting, most of the stack is certainly free. */
 const SHALLOW_NESTING = 400;
-/** reserveStack() passes this array as call arguments, which takes 160 KiB of stack. */
+/** requireStackSpace() passes this array as call arguments, which takes 160 KiB of stack. */
 const stackFiller: readonly number[] = new Array<number>(20 * 1024).fill(0);
 
 interface Run {
-  readonly limits: Limits;
+  readonly limits: ScriptLimits;
   readonly gauges: ResourceGauges;
   readonly deadline: number;
   /** The remaining step budget, excluding the steps already granted in `meter.slice`. */
@@ -67,7 +67,7 @@ export const meter = {
 let current: Run | undefined;
 
 /** Runs `work` under the given limits. Throws LimitExceeded if it exceeds one. */
-export function runWithLimits<T>(limits: Limits, gauges: ResourceGauges, work: () => T): T {
+export function runWithLimits<T>(limits: ScriptLimits, gauges: ResourceGauges, work: () => T): T {
   assert(current === undefined, "Scripts must not be nested");
   meter.slice = Math.min(limits.steps, SLICE_STEPS);
   meter.allocatedBytes = meter.depth = meter.nesting = 0;
@@ -111,7 +111,7 @@ export function checkDeadline(): void {
 }
 
 /** Overflows the stack now if it is nearly full, so that this cannot happen inside the host. */
-export function reserveStack(): void {
+export function requireStackSpace(): void {
   if (meter.nesting > SHALLOW_NESTING) Reflect.apply(Array.of, undefined, stackFiller);
 }
 

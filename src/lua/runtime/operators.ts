@@ -11,7 +11,7 @@ import { firstResult, isFunction, isTruthy, Table, typeName } from "./values.ts"
 import type { Value } from "./values.ts";
 
 const METATABLE_CHAIN_MAX = 100;
-export const STRING_BYTES = 32;
+export const STRING_OVERHEAD_BYTES = 32;
 /**
  * The longest string that V8 may concatenate lazily. Longer ones are copied, so that they count as
  * heap.
@@ -34,7 +34,7 @@ function notIndexable(value: Value, site: SourceLocation | undefined): LuaError 
   return errorAt(site, `attempt to index ${describeOperand(value, site)}`);
 }
 
-export function indexValue(base: Value, key: Value, site?: SourceLocation): Value {
+export function getIndexedValue(base: Value, key: Value, site?: SourceLocation): Value {
   for (let object = base, hops = 0; hops < METATABLE_CHAIN_MAX; hops++) {
     if (object instanceof Table) {
       const value = object.get(key);
@@ -52,7 +52,7 @@ export function indexValue(base: Value, key: Value, site?: SourceLocation): Valu
   throw errorAt(site, "loop in gettable");
 }
 
-export function checkKey(key: Value, site?: SourceLocation): void {
+export function checkTableKey(key: Value, site?: SourceLocation): void {
   if (key === undefined) throw errorAt(site, "table index is nil");
   if (Number.isNaN(key)) throw errorAt(site, "table index is NaN");
 }
@@ -66,7 +66,7 @@ export function createFieldAssigner(
       const handler = metamethod(object, "__newindex");
       if (object instanceof Table) {
         if (object.isReadOnly) throw errorAt(site, readOnlyMessage);
-        checkKey(key, site);
+        checkTableKey(key, site);
         if (handler === undefined || object.get(key) !== undefined) return object.set(key, value);
       }
       if (handler === undefined) throw notIndexable(object, hops === 0 ? site : unnamed(site));
@@ -114,7 +114,7 @@ export function concatenate(left: Value, right: Value, site: SourceLocation): Va
   const b = toText(right);
   if (a !== undefined && b !== undefined) {
     const bytes = a.length + b.length;
-    chargeAllocation(STRING_BYTES + bytes);
+    chargeAllocation(STRING_OVERHEAD_BYTES + bytes);
     return bytes <= LAZY_BYTES_MAX ? a + b : [a, b].join("");
   }
   const handler = metamethod(left, "__concat") ?? metamethod(right, "__concat");

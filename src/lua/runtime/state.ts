@@ -1,6 +1,6 @@
 /** The state of the running script, and Lua errors, which take their position from it. */
 import { chargeAllocation, meter, runWithLimits, chargeSteps } from "./meter.ts";
-import type { ResourceGauges, Limits } from "./meter.ts";
+import type { ResourceGauges, ScriptLimits } from "./meter.ts";
 import type { Table, Value } from "./values.ts";
 
 /**
@@ -43,7 +43,7 @@ export const luaRunState: State = {
 };
 
 export interface RunOptions {
-  readonly limits: Limits;
+  readonly limits: ScriptLimits;
   readonly gauges: ResourceGauges;
   /** The seed for math.random(). */
   readonly seed: number;
@@ -86,13 +86,16 @@ export class LuaError {
   }
 }
 
-export function withPosition(message: string, site: SourceLocation | undefined): string {
+export function prefixWithSourceLocation(
+  message: string,
+  site: SourceLocation | undefined,
+): string {
   chargeAllocation(message.length);
   return site === undefined ? message : [site.chunk, ":", site.line, ": ", message].join("");
 }
 
 export function errorAt(site: SourceLocation | undefined, message: string): LuaError {
-  return new LuaError(withPosition(message, site), site);
+  return new LuaError(prefixWithSourceLocation(message, site), site);
 }
 
 /** Returns an error of a library function, at the position of its call. */

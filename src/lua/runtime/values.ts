@@ -18,7 +18,7 @@ export type NativeFunction = (args: Value[]) => CallResults;
 
 export const noValues: readonly Value[] = [];
 /** The estimated memory of one array element, including spare capacity and a boxed number. */
-export const VALUE_BYTES = 24;
+export const BYTES_PER_ARRAY_ELEMENT = 24;
 const TABLE_BYTES = 200;
 const ENTRY_BYTES = 80;
 /** A table with at most this many non-array keys is searched linearly, without a hash index. */
@@ -78,7 +78,7 @@ export class Table {
   #removed = 0;
 
   constructor(items: Value[] = []) {
-    chargeAllocation(TABLE_BYTES + VALUE_BYTES * items.length);
+    chargeAllocation(TABLE_BYTES + BYTES_PER_ARRAY_ELEMENT * items.length);
     this.items = items;
   }
 
@@ -138,7 +138,7 @@ export class Table {
   keys(): Value[] {
     const { items } = this;
     const entries = this.#entries ?? noValues;
-    chargeAllocation(VALUE_BYTES * (items.length + entries.length));
+    chargeAllocation(BYTES_PER_ARRAY_ELEMENT * (items.length + entries.length));
     const keys: Value[] = [];
     for (let at = 0; at < items.length; at++) if (items[at] !== undefined) keys.push(at + 1);
     for (let at = 0; at < entries.length; at += 2) {
@@ -163,7 +163,7 @@ export class Table {
   #append(value: Value): void {
     const { items } = this;
     for (let next = value; next !== undefined;) {
-      chargeAllocation(VALUE_BYTES);
+      chargeAllocation(BYTES_PER_ARRAY_ELEMENT);
       items.push(next);
       next = this.get(items.length + 1);
       if (next !== undefined) this.#setEntry(items.length + 1, undefined);

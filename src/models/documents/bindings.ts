@@ -13,10 +13,10 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { bindingKind, rowRangeOfPrefix } from "./rows.ts";
+import { bindingRowPrefix, rowRangeOfPrefix } from "./rows.ts";
 
 /** The update that each event applies to the documents that match a filter. */
-export interface BoundUpdate {
+export interface BindingUpdateSpec {
   readonly filter: BsonDocument;
   readonly update: BsonDocument | BsonArray;
   readonly isUpsert: boolean;
@@ -33,14 +33,15 @@ export interface Binding {
   /** The bucket that the documents are written to. */
   readonly target: { readonly namespaceId: number; readonly bucket: string };
   /** The update to apply. If undefined, the event's payload is inserted as a document. */
-  readonly update: BoundUpdate | undefined;
+  readonly update: BindingUpdateSpec | undefined;
   /** The user that the binding runs as, as a binary string. If undefined, it runs as the server. */
   readonly user: string | undefined;
 }
 
 /** Returns the bindings of one namespace or of all namespaces, sorted by name within each. */
 export function listBindings(view: ReadView, namespaceId?: number): readonly Binding[] {
-  const head = namespaceId === undefined ? bindingKind : bindingKind + keyU32(namespaceId);
+  const head =
+    namespaceId === undefined ? bindingRowPrefix : bindingRowPrefix + keyU32(namespaceId);
   const { start, end } = rowRangeOfPrefix(head);
   return Array.from(view.range(start, end), ([row, value]) => decode(row, asBuffer(value)));
 }
@@ -85,11 +86,11 @@ export function deleteBinding(tx: Transaction, namespaceId: number, name: string
 }
 
 function bindingKey(namespaceId: number, name: string): Key {
-  return bindingKind + keyU32(namespaceId) + keyFromBytes(Buffer.from(name, "utf8"));
+  return bindingRowPrefix + keyU32(namespaceId) + keyFromBytes(Buffer.from(name, "utf8"));
 }
 
 function decode(row: Key, value: Buffer): Binding {
-  const key = keyToBytes(row.slice(bindingKind.length));
+  const key = keyToBytes(row.slice(bindingRowPrefix.length));
   const fields = readDocument(value);
   const pattern = fields.get("pattern");
   const isPattern = pattern !== undefined;
@@ -107,7 +108,7 @@ function decode(row: Key, value: Buffer): Binding {
   };
 }
 
-function updateIn(fields: BsonDocument): BoundUpdate | undefined {
+function updateIn(fields: BsonDocument): BindingUpdateSpec | undefined {
   const filter = fields.get("filter");
   const update = fields.get("update");
   if (!isDocument(filter) || !(isDocument(update) || isArray(update))) return undefined;

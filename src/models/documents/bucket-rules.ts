@@ -11,26 +11,26 @@ import type { SearchIndexes } from "../../mql/filter/search-indexes.ts";
 import { hasIndexEntries } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { IndexKeyExtractor } from "./index-keys.ts";
-import type { DocumentKeys } from "./index-keys.ts";
+import type { DocumentIndexKeys } from "./index-keys.ts";
 import { searchIndexesOf } from "./search-definition.ts";
-import { searchKeysOf } from "./search/search-keys.ts";
-import type { SearchKeys } from "./search/search-keys.ts";
+import { createSearchKeyExtractor } from "./search/search-keys.ts";
+import type { SearchKeyExtractor } from "./search/search-keys.ts";
 import { Validator } from "./validator.ts";
 import { VectorRows } from "./vector/vector-rows.ts";
 
-const noKeys: DocumentKeys = {
+const noKeys: DocumentIndexKeys = {
   keys: [],
   multikey: undefined,
   hasLongKeys: false,
   isMissing: true,
 };
 
-export class IndexRules {
+export class CompiledIndex {
   readonly index: Index;
   readonly finder: IndexKeyExtractor;
   readonly collation: Collation | undefined;
   /** The key extractor of a text or geo index. Such an index has no `fields`. */
-  readonly search: SearchKeys | undefined;
+  readonly search: SearchKeyExtractor | undefined;
   readonly #partial: Filter | undefined;
 
   constructor(index: Index) {
@@ -39,13 +39,13 @@ export class IndexRules {
     this.collation = collation && makeCollation(collation);
     const fold = this.collation;
     this.finder = new IndexKeyExtractor(index, fold && ((text) => fold.foldText(text)));
-    this.search = searchKeysOf(index);
+    this.search = createSearchKeyExtractor(index);
     // A partial filter uses the collation of its index.
     this.#partial = partialFilter && compileFilter(partialFilter, { now: 0, collation: fold });
   }
 
   /** Returns the document's keys in the index, or no keys if the index excludes the document. */
-  keysOf(document: Buffer): DocumentKeys {
+  keysOf(document: Buffer): DocumentIndexKeys {
     const { fields, isSparse } = this.index;
     if (this.#partial?.matches(document) === false) return noKeys;
     if (this.search !== undefined) {
@@ -80,13 +80,13 @@ export class IndexRules {
   }
 }
 
-export class BucketRules {
+export class CompiledBucket {
   /** The ordinary indexes on field values. */
-  readonly indexes: readonly IndexRules[];
+  readonly indexes: readonly CompiledIndex[];
   /** Text and geo indexes. */
-  readonly searches: readonly IndexRules[];
+  readonly searches: readonly CompiledIndex[];
   /** All indexes that have entries: the union of `indexes` and `searches`. */
-  readonly withEntries: readonly IndexRules[];
+  readonly withEntries: readonly CompiledIndex[];
   readonly vectors: readonly VectorRows[];
   /** The index definitions that $text, $near and $geoNear need. */
   readonly searchIndexes: SearchIndexes;
@@ -97,7 +97,7 @@ export class BucketRules {
     const { indexes } = bucket;
     this.withEntries = indexes
       .filter((index) => hasIndexEntries(index) && index.state !== "failed")
-      .map((index) => new IndexRules(index));
+      .map((index) => new CompiledIndex(index));
     this.indexes = this.withEntries.filter(({ search }) => search === undefined);
     this.searches = this.withEntries.filter(({ search }) => search !== undefined);
     this.vectors = VectorRows.of(indexes);
@@ -115,7 +115,7 @@ export class BucketRules {
   }
 }
 
-function plainIndexes(rules: readonly IndexRules[]): ReadonlyMap<string, Index> {
+function plainIndexes(rules: readonly CompiledIndex[]): ReadonlyMap<string, Index> {
   const plain = new Map<string, Index>();
   for (const { index } of rules) {
     const { fields, partialFilter, collation } = index;
@@ -129,12 +129,12 @@ function plainIndexes(rules: readonly IndexRules[]): ReadonlyMap<string, Index> 
   return plain;
 }
 
-const rulesCache = new WeakMap<Bucket, BucketRules>();
+const rulesCache = new WeakMap<Bucket, CompiledBucket>();
 
-export function bucketRulesOf(bucket: Bucket): BucketRules {
+export function compiledBucketOf(bucket: Bucket): CompiledBucket {
   let rules = rulesCache.get(bucket);
   if (rules === undefined) {
-    rules = new BucketRules(bucket);
+    rules = new CompiledBucket(bucket);
     rulesCache.set(bucket, rules);
   }
   return rules;
@@ -142,7 +142,7 @@ export function bucketRulesOf(bucket: Bucket): BucketRules {
 
 /** Returns the validator that a write has to pass, if any. */
 export function validatorOf(bucket: Bucket | undefined, isBypassed = false): Validator | undefined {
-  return bucket === undefined || isBypassed ? undefined : bucketRulesOf(bucket).validator;
+  return bucket === undefined || isBypassed ? undefined : compiledBucketOf(bucket).validator;
 }
 
 /** Up to this many keys are searched linearly instead of through a Set. */

@@ -16,22 +16,22 @@ import { buildBsonDocument } from "../../bson/write.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { bucketRulesOf, keysNotIn } from "./bucket-rules.ts";
-import type { BucketRules, IndexRules } from "./bucket-rules.ts";
+import { compiledBucketOf, keysNotIn } from "./bucket-rules.ts";
+import type { CompiledBucket, CompiledIndex } from "./bucket-rules.ts";
 import { withArrayDepth, withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
-import { cappedLimits, CappedOrder } from "./capped.ts";
+import { cappedLimits, CappedInsertionOrder } from "./capped.ts";
 import { duplicateKeyError } from "./duplicate-key.ts";
 import { addToBucketTotals } from "./bucket-totals.ts";
-import type { DocumentKeys } from "./index-keys.ts";
-import { lacksUniqueEntries, indexBuildPosition } from "./rebuilt-index.ts";
+import type { DocumentIndexKeys } from "./index-keys.ts";
+import { isIncompleteUniqueIndex, indexBuildPosition } from "./rebuilt-index.ts";
 import type { VectorChange, VectorRows } from "./vector/vector-rows.ts";
 import {
   indexBuildKey,
   UNIQUE_CHECK_MARKER,
   documentRowPrefix,
   indexEntryPrefix,
-  entryValue,
+  encodeIndexEntryValue,
   ROW_PREFIX_BYTES,
   ID_KEY_BYTES_MAX,
   idKeyOffset,
@@ -87,10 +87,10 @@ export interface BucketWriterOptions {
 
 export class BucketWriter {
   readonly #options: BucketWriterOptions;
-  readonly #rules: BucketRules;
+  readonly #rules: CompiledBucket;
   readonly #head: Key;
   readonly counts = { inserted: 0, updated: 0, deleted: 0 };
-  readonly #order: CappedOrder | undefined;
+  readonly #order: CappedInsertionOrder | undefined;
   #movedBytes = 0;
   #bucket: Bucket;
   #bytes = 0;
@@ -98,10 +98,10 @@ export class BucketWriter {
   constructor(options: BucketWriterOptions) {
     this.#options = options;
     this.#bucket = options.bucket;
-    this.#rules = bucketRulesOf(options.bucket);
+    this.#rules = compiledBucketOf(options.bucket);
     this.#head = documentRowPrefix(options.bucket.id);
     const limits = cappedLimits(options.bucket.settings);
-    this.#order = limits && new CappedOrder(options.tx, options.bucket.id, limits);
+    this.#order = limits && new CappedInsertionOrder(options.tx, options.bucket.id, limits);
   }
 
   /**
@@ -131,7 +131,7 @@ export class BucketWriter {
   }
 
   /** Appends a document to a capped bucket and evicts the oldest documents beyond the limits. */
-  #append(order: CappedOrder, idKey: Key, bytes: number): void {
+  #append(order: CappedInsertionOrder, idKey: Key, bytes: number): void {
     order.add(idKey);
     this.#movedBytes += bytes;
     for (;;) {
@@ -270,7 +270,7 @@ export class BucketWriter {
 
   /** Updates the entries of one index for a change from `before` to `document`. */
   #change(
-    rules: IndexRules,
+    rules: CompiledIndex,
     change: {
       readonly idKey: Key;
       readonly document: Buffer;
@@ -291,7 +291,7 @@ export class BucketWriter {
       if ((isUnique || preparesUnique) && change.isOld !== true && rules.search === undefined) {
         this.#checkUnique(rules, { idKey, document, keys: added });
       }
-      const value = entryValue(idKey);
+      const value = encodeIndexEntryValue(idKey);
       for (const key of added) tx.put(joinKey(head, key + idKey), value);
     }
     for (const key of keysNotIn(old, found.keys)) this.#removeEntry(rules.index, key + idKey);
@@ -310,10 +310,10 @@ export class BucketWriter {
   }
 
   #checkUnique(
-    { index, finder }: IndexRules,
+    { index, finder }: CompiledIndex,
     entry: { readonly idKey: Key; readonly document: Buffer; readonly keys: readonly Key[] },
   ): void {
-    if (lacksUniqueEntries(this.#options.tx, index)) this.#addRemainingEntries(index);
+    if (isIncompleteUniqueIndex(this.#options.tx, index)) this.#addRemainingEntries(index);
     for (const key of entry.keys) {
       const start = indexEntryPrefix(index.id) + key;
       for (const [row, value] of this.#options.tx.range(start, keyAfterPrefix(start))) {
@@ -358,7 +358,7 @@ export class BucketWriter {
    * Records in the definition that the index has arrays or long keys. The planner must know this by
    * the time the entries become visible.
    */
-  #noteShape({ index }: IndexRules, { multikey, hasLongKeys }: DocumentKeys): void {
+  #noteShape({ index }: CompiledIndex, { multikey, hasLongKeys }: DocumentIndexKeys): void {
     if (multikey === undefined && !hasLongKeys) return;
     const now = this.#bucket.indexes.find(({ id }) => id === index.id);
     if (now === undefined) return;

@@ -5,10 +5,10 @@ import * as fc from "fast-check";
 import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { rounds } from "../../../test/support/torture.ts";
-import { resultsWithoutPauses } from "../../mql/steps.ts";
+import { skipYieldPoints } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { BucketWriter, idKeyOf } from "./bucket-writer.ts";
-import { EXTRA_REMOVALS_MAX, idsInInsertionOrder } from "./capped.ts";
+import { EXTRA_EVICTIONS_MAX, idsInInsertionOrder } from "./capped.ts";
 import { BucketCatalog, defaultBucketSettings } from "./catalog.ts";
 import { readBucketTotals } from "./bucket-totals.ts";
 import { cappedOrderPrefix, cappedPositionPrefix, rowRangeOfPrefix } from "./rows.ts";
@@ -61,7 +61,7 @@ test("a capped bucket has the newest documents that fit, in the order of inserti
           apply(writer, encodeObject({ ...each.document }), each.isDelete);
       });
       const ids = (reverse: boolean) => {
-        return [...resultsWithoutPauses(idsInInsertionOrder(shard.tip, capped.id, reverse))];
+        return [...skipYieldPoints(idsInInsertionOrder(shard.tip, capped.id, reverse))];
       };
       assert.deepEqual([ids(false), ids(true).toReversed()], [list.map(idKeyOf), ids(false)]);
       assert.deepEqual(readBucketTotals(shard.tip, capped.id), {
@@ -83,7 +83,7 @@ test("a capped bucket has the newest documents that fit, in the order of inserti
 });
 
 test("a bucket far above its limit shrinks in operations of bounded size", async () => {
-  const old = Array.from({ length: EXTRA_REMOVALS_MAX + 10 }, (_, _id) => encodeObject({ _id }));
+  const old = Array.from({ length: EXTRA_EVICTIONS_MAX + 10 }, (_, _id) => encodeObject({ _id }));
   const { shard, capped, write } = await fixture({ size: 1e6, max: 2 }, old);
   const counts = [-1, -2].map((_id) => {
     write((writer) => writer.insert(encodeObject({ _id })));

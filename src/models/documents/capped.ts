@@ -37,7 +37,7 @@ export interface CappedLimits {
  * One operation evicts at most this many documents more than it inserts. A bucket that is far above
  * its limits, for example after they were lowered, shrinks over the following inserts.
  */
-export const EXTRA_REMOVALS_MAX = 2_000;
+export const EXTRA_EVICTIONS_MAX = 2_000;
 const EXTRA_BYTES_MAX = 32 * 1024 * 1024;
 
 const NUMBER_BYTES = 6;
@@ -113,7 +113,7 @@ function* oldIds(
  * Maintains the insertion order of a capped bucket during one operation. It assumes that the
  * bucket's statistics are not updated until the operation ends.
  */
-export class CappedOrder {
+export class CappedInsertionOrder {
   readonly #tx: Transaction;
   readonly #bucketId: number;
   readonly #limits: CappedLimits;
@@ -121,7 +121,7 @@ export class CappedOrder {
   #stats: BucketTotals | undefined;
   #isChanged = false;
   /** The number of documents and bytes that this operation may still evict. */
-  #removals = EXTRA_REMOVALS_MAX;
+  #removals = EXTRA_EVICTIONS_MAX;
   #removedBytes = EXTRA_BYTES_MAX;
 
   constructor(tx: Transaction, bucketId: number, limits: CappedLimits) {

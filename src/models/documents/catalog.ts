@@ -12,7 +12,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket, mergeIndexFlags } from "./bucket.ts";
 import type { Bucket, BucketSettings } from "./bucket.ts";
 import { readBucketTotals } from "./bucket-totals.ts";
-import { checkLayout, rowIdsOf } from "./placement-rules.ts";
+import { checkLayout, bucketAndIndexIdsOf } from "./placement-rules.ts";
 import { bucketMovedError, placementOf } from "./placement.ts";
 import { viewForDefinitions } from "./query-views.ts";
 import {
@@ -34,7 +34,7 @@ import {
 
 const FIRST_ID = 1;
 const UUID_BYTES = 16;
-export const NAME_BYTES_MAX = 255;
+export const BUCKET_NAME_BYTES_MAX = 255;
 /** The maximum number of decoded definitions in the cache. */
 const CACHED_DEFINITIONS_MAX = 10_000;
 
@@ -155,8 +155,8 @@ export function dropUnusedRows(
   before: readonly Bucket[],
   after: readonly Bucket[],
 ): void {
-  const used = new Set(after.flatMap(rowIdsOf));
-  for (const id of before.flatMap(rowIdsOf)) {
+  const used = new Set(after.flatMap(bucketAndIndexIdsOf));
+  for (const id of before.flatMap(bucketAndIndexIdsOf)) {
     if (used.has(id)) continue;
     deleteAll(tx, documentRowPrefix(id));
     tx.delete(bucketTotalsKey(id));
@@ -168,11 +168,11 @@ export function dropUnusedRows(
 export function dropIndexEntries(tx: Transaction, indexId: number): void {
   deleteAll(tx, indexEntryPrefix(indexId));
   deleteAll(tx, vectorRowPrefix(indexId));
-  dropBuildRows(tx, indexId);
+  dropIndexBuildRows(tx, indexId);
 }
 
 /** Deletes the temporary rows of an index build. */
-export function dropBuildRows(tx: Transaction, indexId: number): void {
+export function dropIndexBuildRows(tx: Transaction, indexId: number): void {
   deleteAll(tx, removedEntryPrefix(indexId));
   tx.delete(indexBatchKey(indexId));
   tx.delete(indexBuildKey(indexId));
@@ -206,10 +206,10 @@ export function newUuid(random: Random): Buffer {
 
 function checkName(name: string): void {
   const bytes = Buffer.byteLength(name);
-  if (bytes === 0 || bytes > NAME_BYTES_MAX || name.includes("\0")) {
+  if (bytes === 0 || bytes > BUCKET_NAME_BYTES_MAX || name.includes("\0")) {
     throw mqlError(
       "InvalidNamespace",
-      `Invalid collection name: '${name.slice(0, 100)}' must have 1 to ${NAME_BYTES_MAX} bytes`,
+      `Invalid collection name: '${name.slice(0, 100)}' must have 1 to ${BUCKET_NAME_BYTES_MAX} bytes`,
     );
   }
 }

@@ -24,7 +24,7 @@ import {
 import type { QualifiedBucketName, WatchedScope } from "./change-scope.ts";
 import {
   appendChanges,
-  bytesOfChange,
+  estimateChangeBytes,
   decodeChange,
   encodeChange,
   lastChangeStoredAt,
@@ -35,8 +35,8 @@ import {
   trimChangeToFit,
 } from "./changes.ts";
 import type { ChangedBucket, StoredChange } from "./changes.ts";
-import { ChangeTimes, assumedLastChangeTime } from "./change-times.ts";
-import { decodeWrites, encodeWrites } from "./prepared-changes.ts";
+import { LastChangeTimes, assumedLastChangeTime } from "./change-times.ts";
+import { decodeUnwatchedWrites, encodeUnwatchedWrites } from "./prepared-changes.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import type { UnwatchedWrites } from "./recent-changes.ts";
 import {
@@ -96,7 +96,7 @@ export class ChangeLog {
   readonly #recent = new RecentChanges();
   #watched: WatchedScopes = new Map();
   /** The change times are loaded lazily, because a follower rebuilds often and never needs them. */
-  #times: ChangeTimes | undefined;
+  #times: LastChangeTimes | undefined;
   #untracked = -1;
   #pending = new PendingTimes();
 
@@ -201,7 +201,7 @@ export class ChangeLog {
   add(tx: Transaction, changed: readonly StoredChange[]): void {
     if (changed.length === 0) return;
     const added = changed.map(trimChangeToFit);
-    const bytes = added.reduce((sum, change) => sum + bytesOfChange(change), 0);
+    const bytes = added.reduce((sum, change) => sum + estimateChangeBytes(change), 0);
     tx.atCommit((own) => {
       if (own.atFinish !== undefined) return postpone(own, "change", added);
       appendChanges(own, added);
@@ -214,7 +214,8 @@ export class ChangeLog {
   addUnwatched(tx: Transaction, place: ChangedBucket, writes: UnwatchedWrites): void {
     if (writes.count === 0) return;
     tx.atCommit((own) => {
-      if (own.atFinish) return own.atFinish("unwatched writes", encodeWrites(place, writes));
+      if (own.atFinish)
+        return own.atFinish("unwatched writes", encodeUnwatchedWrites(place, writes));
       const { now } = own;
       this.#timesIn(own).note(own, encodeWatchedScope(place.namespace, place.bucket));
       this.#pending.add(own);
@@ -237,7 +238,7 @@ export class ChangeLog {
   readonly finishers: PreparedCommitHandlers = {
     change: (tx, bytes) => this.add(tx, [decodeChange(0, bytes)]),
     "unwatched change": (tx, bytes) => this.#noteUnwatched(tx, decodeChange(0, bytes)),
-    "unwatched writes": (tx, bytes) => this.addUnwatched(tx, ...decodeWrites(bytes)),
+    "unwatched writes": (tx, bytes) => this.addUnwatched(tx, ...decodeUnwatchedWrites(bytes)),
   };
 
   #noteUnwatched(tx: Transaction, change: StoredChange): void {
@@ -249,7 +250,8 @@ export class ChangeLog {
         const changed = encodeWatchedScope(namespace, bucket);
         this.#timesIn(own).note(own, changed);
         own.onApplied(() => {
-          if (isOfOneBucket(change)) this.#recent.addOther(change, now, bytesOfChange(change));
+          if (isOfOneBucket(change))
+            this.#recent.addOther(change, now, estimateChangeBytes(change));
           // Mark a change that affects several buckets as lost. If it were later stored for one of
           // them, it would precede the recent changes of the others.
           else this.#recent.markLost(changed, now);
@@ -353,9 +355,9 @@ export class ChangeLog {
    * Returns the change times. The first call loads them and resets the in-memory changes, treating
    * all earlier changes as lost.
    */
-  #timesIn(view: ReadView): ChangeTimes {
+  #timesIn(view: ReadView): LastChangeTimes {
     if (this.#times !== undefined) return this.#times;
-    const times = new ChangeTimes(view, this.#untracked);
+    const times = new LastChangeTimes(view, this.#untracked);
     this.#recent.reset(times.defaultTime);
     for (const [changed, time] of times.byScope) this.#recent.markLost(changed, time);
     return (this.#times = times);

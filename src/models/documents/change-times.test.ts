@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { ChangeTimes, SCOPES_MAX } from "./change-times.ts";
+import { LastChangeTimes, CHANGE_TIME_ROWS_MAX } from "./change-times.ts";
 
 test("recorded times are read back regardless of the time of the last log record", async () => {
   const { shard, clock } = await openTestShard();
-  const times = new ChangeTimes(shard.tip, -1);
+  const times = new LastChangeTimes(shard.tip, -1);
   const began = clock.now();
   for (const scope of ["n\0ä", "n\0b", "n\0ä"]) {
     shard.run((tx) => times.note(tx, scope));
     await clock.advance(1);
   }
-  const later = new ChangeTimes(shard.tip, clock.now());
+  const later = new LastChangeTimes(shard.tip, clock.now());
   const wanted = new Map([
     ["n\0ä", began + 2],
     ["n\0b", began + 1],
@@ -22,9 +22,9 @@ test("recorded times are read back regardless of the time of the last log record
 
 test("beyond the limit, the times of all scopes collapse into a single time", async () => {
   const { shard, clock } = await openTestShard();
-  const times = new ChangeTimes(shard.tip, -1);
-  for (let at = 0; at <= SCOPES_MAX; at++) shard.run((tx) => times.note(tx, `n\0${at}`));
-  const later = new ChangeTimes(shard.tip, -1);
+  const times = new LastChangeTimes(shard.tip, -1);
+  for (let at = 0; at <= CHANGE_TIME_ROWS_MAX; at++) shard.run((tx) => times.note(tx, `n\0${at}`));
+  const later = new LastChangeTimes(shard.tip, -1);
   assert.deepEqual([later.defaultTime, later.byScope.size], [clock.now(), 0]);
   await shard.close();
 });

@@ -17,7 +17,7 @@ import type { WatchedScope } from "./change-scope.ts";
 import { nextIdKey, rowRangeOfPrefix, watchedScopesKey } from "./rows.ts";
 
 /** The maximum number of rows. Beyond it, they are replaced by a single time for all scopes. */
-export const SCOPES_MAX = 10_000;
+export const CHANGE_TIME_ROWS_MAX = 10_000;
 const TIME_BYTES = 6;
 const allKey: Key = `${watchedScopesKey}\0`;
 const { end } = rowRangeOfPrefix(watchedScopesKey);
@@ -32,7 +32,7 @@ export function assumedLastChangeTime(view: ReadView, newestAt: number): number 
   return view.get(nextIdKey) === undefined ? -1 : newestAt;
 }
 
-export class ChangeTimes {
+export class LastChangeTimes {
   readonly #times = new Map<WatchedScope, number>();
   #all: number;
   #isAllStored = false;
@@ -66,7 +66,7 @@ export class ChangeTimes {
     const { now } = tx;
     if (this.#times.get(changed) === now) return;
     const row = watchedScopesKey + keyFromBytes(Buffer.from(changed));
-    if (changed === "" || row.length > keyBytesMax || this.#times.size >= SCOPES_MAX) {
+    if (changed === "" || row.length > keyBytesMax || this.#times.size >= CHANGE_TIME_ROWS_MAX) {
       if (this.#times.size > 0) tx.deleteRange(allKey, end);
       this.#putAll(tx, now);
       tx.onApplied(() => this.#times.clear());

@@ -77,7 +77,7 @@ export interface NumberedChange extends StoredChange {
 export type ChangedBucket = Pick<StoredChange, "namespace" | "bucket" | "uuid">;
 
 /** Estimates the size of the change's row. */
-export function bytesOfChange({ before, after, was, is }: StoredChange): number {
+export function estimateChangeBytes({ before, after, was, is }: StoredChange): number {
   const definitions = (was ? encodeBucket(was).length : 0) + (is ? encodeBucket(is).length : 0);
   return CHANGE_BYTES + (before?.length ?? 0) + (after?.length ?? 0) + definitions;
 }

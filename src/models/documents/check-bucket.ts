@@ -4,11 +4,11 @@
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
-import { computeWithPauses } from "../../mql/pauses.ts";
+import { computeYieldingIfSlow } from "../../mql/pauses.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { bucketRulesOf } from "./bucket-rules.ts";
-import type { IndexRules } from "./bucket-rules.ts";
+import { compiledBucketOf } from "./bucket-rules.ts";
+import type { CompiledIndex } from "./bucket-rules.ts";
 import { idKeyOf } from "./bucket-writer.ts";
 import type { Bucket } from "./bucket.ts";
 import { readBucketTotals } from "./bucket-totals.ts";
@@ -18,7 +18,7 @@ import { documentRowPrefix, indexEntryPrefix, ROW_PREFIX_BYTES, rowRangeOfPrefix
 /** The number of rows that the check reads before it yields to other work. */
 const STEP_ROWS = 64;
 
-export interface IndexCheck {
+export interface IndexCheckResult {
   readonly name: string;
   /** The number of entries in the index. */
   readonly keys: number;
@@ -28,7 +28,7 @@ export interface IndexCheck {
   readonly extra: number;
 }
 
-export interface BucketCheck {
+export interface BucketCheckResult {
   /** The totals that the check counted. The next field has the stored totals. */
   readonly found: BucketTotals;
   readonly figures: BucketTotals;
@@ -36,18 +36,18 @@ export interface BucketCheck {
   readonly misplaced: number;
   /** The number of documents that the validator would reject. */
   readonly invalid: number;
-  readonly indexes: readonly IndexCheck[];
+  readonly indexes: readonly IndexCheckResult[];
 }
 
 interface Expected {
-  readonly rules: IndexRules;
+  readonly rules: CompiledIndex;
   keys: number;
   missing: number;
 }
 
 /** Checks a bucket incrementally and yields the result as the last step. */
-export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheck> {
-  const rules = bucketRulesOf(bucket);
+export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheckResult> {
+  const rules = compiledBucketOf(bucket);
   const expected = rules.withEntries
     .filter(({ index }) => index.state === "ready")
     .map((each): Expected => ({ rules: each, keys: 0, missing: 0 }));
@@ -62,11 +62,11 @@ export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheck>
     bytes += document.length;
     const idKey = row.slice(ROW_PREFIX_BYTES);
     if (idKeyOf(document) !== idKey) misplaced++;
-    if (rules.validator && !(yield* computeWithPauses(rules.validator.matches, document)))
+    if (rules.validator && !(yield* computeYieldingIfSlow(rules.validator.matches, document)))
       invalid++;
     for (const each of expected) lookForEntries(view, each, { document, idKey });
   }
-  const indexes: IndexCheck[] = [];
+  const indexes: IndexCheckResult[] = [];
   for (const {
     rules: { index },
     keys: wanted,

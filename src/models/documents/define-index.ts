@@ -9,8 +9,8 @@ import { showValue } from "../../mql/show-value.ts";
 import { indexDirectionOf, indexFieldsOf } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { hasIdenticalIndex } from "./index-conflict.ts";
-import { checkTextIndex, isTextKey, normalizeIndexDefinition } from "./text-definition.ts";
-import { checkVectorIndex, vectorKind } from "./vector/vector-index.ts";
+import { checkTextIndex, isTextKeyPattern, normalizeIndexDefinition } from "./text-definition.ts";
+import { checkVectorIndex, vectorIndexType } from "./vector/vector-index.ts";
 
 /** The specification of an index to create. */
 export interface IndexDefinition {
@@ -45,7 +45,7 @@ const specialKinds: ReadonlySet<BsonValue> = new Set([
   "2dsphere",
   "2d",
   "hashed",
-  vectorKind,
+  vectorIndexType,
 ]);
 
 /** Returns the index to store, without an id, or undefined if an identical index exists. */
@@ -65,11 +65,11 @@ export function defineIndex(
   const collation = definition.collation ?? bucket.settings.collation;
   const collated = collation && makeCollation(collation);
   if (definition.partialFilter !== undefined) checkPartial(definition);
-  if (isTextKey(key)) {
+  if (isTextKeyPattern(key)) {
     checkTextIndex({ key, others: definition.others });
     checkTextCollation(collated?.options);
   }
-  if ([...key.values()].includes(vectorKind)) checkVectorIndex({ ...definition, name });
+  if ([...key.values()].includes(vectorIndexType)) checkVectorIndex({ ...definition, name });
   const stored = normalizeIndexDefinition({ key, others: definition.others });
   const index = {
     name,

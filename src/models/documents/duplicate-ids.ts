@@ -12,7 +12,7 @@ import { namespacePaths } from "../namespaces/namespaces.ts";
 import { documentAt } from "./bucket-writer.ts";
 import type { Bucket } from "./bucket.ts";
 import { BucketCatalog } from "./catalog.ts";
-import { hasScatteredIds, placementOf } from "./placement.ts";
+import { isDividedByNonIdKey, placementOf } from "./placement.ts";
 import { documentRowPrefix, ROW_PREFIX_BYTES, rowRangeOfPrefix } from "./rows.ts";
 
 export interface DuplicateId {
@@ -27,7 +27,7 @@ export interface DuplicateId {
 
 export function findDuplicateIds(viewOf: (shard: number) => ReadView): DuplicateId[] {
   const paths = namespacePaths(viewOf(0));
-  return bucketsWithScatteredIds(viewOf(0)).flatMap((bucket) => {
+  return bucketsDividedByNonIdKey(viewOf(0)).flatMap((bucket) => {
     const namespace = paths.get(bucket.namespaceId) ?? String(bucket.namespaceId);
     return Array.from(sharedIdKeys(bucket, viewOf), ([idKey, shards]) => {
       const document = must(documentAt(viewOf(must(shards[0])), bucket.id, idKey));
@@ -36,8 +36,8 @@ export function findDuplicateIds(viewOf: (shard: number) => ReadView): Duplicate
   });
 }
 
-export function bucketsWithScatteredIds(meta: ReadView): Bucket[] {
-  return [...new BucketCatalog().list(meta)].filter(hasScatteredIds);
+export function bucketsDividedByNonIdKey(meta: ReadView): Bucket[] {
+  return [...new BucketCatalog().list(meta)].filter(isDividedByNonIdKey);
 }
 
 export function showId(document: Buffer): string {

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { keyBytes, keyU32 } from "../../base/key.ts";
-import { EntryBatch } from "./entry-batch.ts";
+import { IndexEntryBatch } from "./entry-batch.ts";
 
 /** Returns the number of steps of the sort. */
 function check(keys: readonly string[]): number {
-  const batch = new EntryBatch("head");
+  const batch = new IndexEntryBatch("head");
   const entries = keys.map((key, id) => {
     const idKey = keyU32(id) + "i".repeat(id % 3);
     batch.add(key, idKey);
@@ -19,13 +19,13 @@ function check(keys: readonly string[]): number {
   return steps;
 }
 
-test("EntryBatch returns its entries in the order of their row keys", () => {
+test("IndexEntryBatch returns its entries in the order of their row keys", () => {
   const key = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 5 }).map(keyBytes);
   const keys = fc.array(key, { maxLength: 200, size: "max" });
   fc.assert(fc.property(keys, (given) => void check(given)));
 });
 
-test("EntryBatch sorts many entries in several steps", () => {
+test("IndexEntryBatch sorts many entries in several steps", () => {
   const keys = Array.from({ length: 40_000 }, (_, at) => `\x10${keyU32((at * 7_919) % 9_973)}`);
   assert.ok(check(keys) > 5);
 });

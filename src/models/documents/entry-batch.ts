@@ -23,7 +23,7 @@ const INSERTION_SORT_MAX = 16;
 /** The number of entries that the sort processes before it yields. */
 const STEP_ENTRIES = 32 * 1024;
 
-export interface BatchEntry {
+export interface BatchedIndexEntry {
   readonly row: Key;
   readonly idBytes: number;
 }
@@ -35,7 +35,7 @@ interface Part {
   readonly depth: number;
 }
 
-export class EntryBatch {
+export class IndexEntryBatch {
   readonly #head: Key;
   #bytes = Buffer.allocUnsafeSlow(FIRST_BYTES);
   #used = 0;
@@ -84,7 +84,7 @@ export class EntryBatch {
   }
 
   /** Removes and returns the next entry, or returns undefined if the batch is empty. */
-  take(): BatchEntry | undefined {
+  take(): BatchedIndexEntry | undefined {
     if (this.#taken === this.#count) return undefined;
     const bytes = this.#bytes;
     const at = this.#offsets[this.#taken++] as number;

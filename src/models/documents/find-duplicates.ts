@@ -10,7 +10,7 @@ import { indexEntryPrefix, idKeyOffset, rowRangeOfPrefix } from "./rows.ts";
 /** The number of entries that the scan reads before it yields to other work. */
 const STEP_ROWS = 128;
 
-export interface Duplicate {
+export interface DuplicateKeyDocument {
   readonly id: BsonValue;
   /** Whether this document starts a group. Documents with the same key are consecutive. */
   readonly isFirst: boolean;
@@ -19,8 +19,8 @@ export interface Duplicate {
 export function* findDuplicates(
   view: ReadView,
   { bucketId, indexId }: { readonly bucketId: number; readonly indexId: number },
-): Steps<Duplicate> {
-  const duplicate = (idKey: Key, isFirst: boolean): Duplicate => {
+): Steps<DuplicateKeyDocument> {
+  const duplicate = (idKey: Key, isFirst: boolean): DuplicateKeyDocument => {
     const document = documentAt(view, bucketId, idKey);
     return { id: (document && readField(document, "_id")) ?? null, isFirst };
   };

@@ -30,8 +30,8 @@ import {
 import type { CoordinateRange } from "../../mql/filter/geo/plane-cells.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Index } from "./bucket.ts";
-import { planeInterval } from "./search-definition.ts";
-import { sameFieldsTest } from "./search/same-fields.ts";
+import { coordinateRangeOf2dIndex } from "./search-definition.ts";
+import { createFieldsEqualTest } from "./search/same-fields.ts";
 
 /** Throws an error with the reason if the value is not a valid geometry. */
 type Check = (value: GeoValue) => void;
@@ -46,7 +46,7 @@ export class GeoFieldValidator {
   constructor(path: string, check: Check, partial: Filter | undefined) {
     this.#names = path.split(".");
     this.#reader = new FieldReader(this.#names);
-    this.#hasSameBytes = sameFieldsTest([path]);
+    this.#hasSameBytes = createFieldsEqualTest([path]);
     this.#check = check;
     this.#partial = partial;
   }
@@ -57,7 +57,7 @@ export class GeoFieldValidator {
         if (kind !== "2dsphere" && kind !== "2d") return [];
         const partial = partialFilter && compileFilter(partialFilter, { now: 0 });
         if (kind === "2dsphere") return new GeoFieldValidator(path, checkOnSphere, partial);
-        const interval = planeInterval(others);
+        const interval = coordinateRangeOf2dIndex(others);
         return new GeoFieldValidator(
           path,
           (value) => checkOnPlane(decodeGeoValue(value), interval),

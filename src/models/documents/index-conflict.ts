@@ -8,7 +8,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../mql/mql-error.ts";
 import { showValue } from "../../mql/show-value.ts";
 import type { Bucket, Index } from "./bucket.ts";
-import { isTextKey } from "./text-definition.ts";
+import { isTextKeyPattern } from "./text-definition.ts";
 
 type NewIndex = Omit<Index, "id">;
 
@@ -48,7 +48,9 @@ export function hasIdenticalIndex({ indexes }: Bucket, index: NewIndex): boolean
     const text = "An equivalent index already exists with a different name and options.";
     throw conflict("IndexOptionsConflict", `${text} ${formatBothIndexes(index, other)}`);
   }
-  const text = isTextKey(index.key) ? indexes.find(({ key }) => isTextKey(key)) : undefined;
+  const text = isTextKeyPattern(index.key)
+    ? indexes.find(({ key }) => isTextKeyPattern(key))
+    : undefined;
   if (text === undefined) return false;
   const rule = "only one text index per collection allowed";
   throw conflict("CannotCreateIndex", `${rule}, found existing text index "${text.name}"`);

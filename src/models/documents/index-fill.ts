@@ -19,13 +19,13 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { idKeyOf } from "./bucket-writer.ts";
 import type { BucketWriter } from "./bucket-writer.ts";
-import { EntryBatch } from "./entry-batch.ts";
-import type { BatchEntry } from "./entry-batch.ts";
+import { IndexEntryBatch } from "./entry-batch.ts";
+import type { BatchedIndexEntry } from "./entry-batch.ts";
 import {
   indexBatchKey,
   documentRowPrefix,
   indexEntryPrefix,
-  entryValue,
+  encodeIndexEntryValue,
   ROW_PREFIX_BYTES,
   rowRangeOfPrefix,
   removedEntryPrefix,
@@ -47,14 +47,14 @@ const CHECKED_DOCUMENTS = 8;
 const GROWTH = 32;
 const COUNTER_BYTES = 4;
 
-export interface IndexFillPosition {
+export interface IndexBackfillPosition {
   readonly bucketId: number;
   readonly indexId: number;
   /** The id key of the last document that is fully indexed, or undefined if there is none yet. */
   readonly reached: Key | undefined;
 }
 
-export interface IndexFillSlice {
+export interface IndexBackfillTimeSlice {
   readonly writer: BucketWriter;
   readonly isOver: () => boolean;
   /** The memory limit of the batch. */
@@ -62,9 +62,9 @@ export interface IndexFillSlice {
 }
 
 /** Reads, sorts and writes one batch of index entries. */
-export class IndexFill {
-  readonly #position: IndexFillPosition;
-  readonly #entries: EntryBatch;
+export class IndexBackfillBatch {
+  readonly #position: IndexBackfillPosition;
+  readonly #entries: IndexEntryBatch;
   /** The maximum number of operations that this batch may spend reading documents. */
   readonly #readsMax: number;
   #lastRead: Key | undefined;
@@ -77,10 +77,10 @@ export class IndexFill {
   #stored: Buffer | undefined;
 
   /** `before` is the previous batch that this process completed, if any. */
-  constructor(place: IndexFillPosition, before?: IndexFill) {
+  constructor(place: IndexBackfillPosition, before?: IndexBackfillBatch) {
     this.#readsMax = before === undefined ? 1 : before.#readsMax * GROWTH;
     this.#position = place;
-    this.#entries = new EntryBatch(indexEntryPrefix(place.indexId));
+    this.#entries = new IndexEntryBatch(indexEntryPrefix(place.indexId));
     this.#lastRead = place.reached;
   }
 
@@ -106,7 +106,7 @@ export class IndexFill {
   }
 
   /** Advances the batch for one time slice of a few milliseconds. */
-  advance(tx: Transaction, slice: IndexFillSlice): void {
+  advance(tx: Transaction, slice: IndexBackfillTimeSlice): void {
     // Clear this first, so that isCurrent() returns false after an error.
     this.#stored = undefined;
     if (this.#isReading) this.#read(tx, slice);
@@ -116,7 +116,7 @@ export class IndexFill {
     tx.put(indexBatchKey(this.#position.indexId), this.#stored);
   }
 
-  #read(tx: Transaction, { writer, isOver, bytesMax }: IndexFillSlice): void {
+  #read(tx: Transaction, { writer, isOver, bytesMax }: IndexBackfillTimeSlice): void {
     const { bucketId, indexId } = this.#position;
     const head = documentRowPrefix(bucketId);
     const start = this.#lastRead === undefined ? head : `${head}${this.#lastRead}\0`;
@@ -154,7 +154,7 @@ export class IndexFill {
   }
 
   /** Continues the sort. Returns true when it is complete. */
-  #sort({ isOver }: IndexFillSlice): boolean {
+  #sort({ isOver }: IndexBackfillTimeSlice): boolean {
     this.#sorting ??= this.#entries.sort();
     while (this.#sorting.next().done !== true) if (isOver()) return false;
     return true;
@@ -162,7 +162,7 @@ export class IndexFill {
 
   /** Writes the next entries. Returns true when all entries have been written. */
   #write(tx: Transaction): boolean {
-    const entries: BatchEntry[] = [];
+    const entries: BatchedIndexEntry[] = [];
     let isDone = false;
     for (let bytes = 0; !isDone && entries.length < WRITTEN_ENTRIES && bytes < WRITTEN_BYTES;) {
       const entry = this.#entries.take();
@@ -171,17 +171,20 @@ export class IndexFill {
       bytes += entry?.row.length ?? 0;
     }
     for (const { row, idBytes } of this.#withoutRemoved(tx, entries)) {
-      tx.put(row, entryValue({ length: idBytes }));
+      tx.put(row, encodeIndexEntryValue({ length: idBytes }));
     }
     return isDone;
   }
 
-  #withoutRemoved(view: ReadView, entries: readonly BatchEntry[]): readonly BatchEntry[] {
+  #withoutRemoved(
+    view: ReadView,
+    entries: readonly BatchedIndexEntry[],
+  ): readonly BatchedIndexEntry[] {
     const first = entries[0];
     const last = entries.at(-1);
     if (first === undefined || last === undefined) return entries;
     const head = removedEntryPrefix(this.#position.indexId);
-    const rowOf = ({ row }: BatchEntry): Key => head + row.slice(ROW_PREFIX_BYTES);
+    const rowOf = ({ row }: BatchedIndexEntry): Key => head + row.slice(ROW_PREFIX_BYTES);
     const [some] = view.range(rowOf(first), `${rowOf(last)}\0`, { limit: 1 });
     return some === undefined ? entries : entries.filter((each) => !view.get(rowOf(each)));
   }

@@ -5,13 +5,13 @@ import { missingValueKey, orderedKey } from "../../bson/ordered-key.ts";
 import { undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
-import { IndexRules } from "./bucket-rules.ts";
+import { CompiledIndex } from "./bucket-rules.ts";
 import { indexFieldsOf } from "./bucket.ts";
 import type { Index } from "./bucket.ts";
 
-function rulesOf(key: object, more: Partial<Index> = {}): IndexRules {
+function rulesOf(key: object, more: Partial<Index> = {}): CompiledIndex {
   const given = documentOf({ ...key });
-  return new IndexRules({
+  return new CompiledIndex({
     id: 1,
     name: "i",
     key: given,

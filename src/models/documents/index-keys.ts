@@ -14,11 +14,11 @@ import {
 } from "../../bson/ordered-key.ts";
 import { ElementCursor, findElement, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
-import { bsonTypes, nameOfType, undefinedValue } from "../../bson/types.ts";
+import { bsonTypes, typeNameOfCode, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Index } from "./bucket.ts";
-import { FIELDS_BYTES_MAX, shortenKey } from "./rows.ts";
+import { INDEX_KEY_BYTES_MAX, shortenKey } from "./rows.ts";
 
 /** Converts a string to the form that an index with a collation stores. */
 export type FoldText = (text: string) => string;
@@ -42,7 +42,7 @@ interface PathPosition {
   readonly isInArray?: boolean;
 }
 
-export interface DocumentKeys {
+export interface DocumentIndexKeys {
   /** The distinct keys. Each is the concatenation of its fields, shortened if it is too long. */
   readonly keys: readonly Key[];
   /**
@@ -86,15 +86,15 @@ export class IndexKeyExtractor {
   }
 
   /** Returns the document's keys. Throws on parallel arrays or a type that the index rejects. */
-  keysOf(document: Buffer): DocumentKeys {
+  keysOf(document: Buffer): DocumentIndexKeys {
     const places = this.#positionsIn(document);
     const isMissing = places.every(({ value }) => value === undefined);
     if (!places.some(({ isAtArray }) => isAtArray)) {
       const key = this.#join(places);
       return {
-        keys: [shortenKey(key, FIELDS_BYTES_MAX)],
+        keys: [shortenKey(key, INDEX_KEY_BYTES_MAX)],
         multikey: places.some(isInArray) ? places.map(this.#depthInArray) : undefined,
-        hasLongKeys: key.length > FIELDS_BYTES_MAX,
+        hasLongKeys: key.length > INDEX_KEY_BYTES_MAX,
         isMissing,
       };
     }
@@ -104,8 +104,8 @@ export class IndexKeyExtractor {
     this.#expand(places, multikey, (key, from) => {
       // Skip an array element that has none of the fields of a sparse index, as MongoDB does.
       if (this.#index.isSparse && from.every(({ value }) => value === undefined)) return;
-      hasLongKeys ||= key.length > FIELDS_BYTES_MAX;
-      found.add(shortenKey(key, FIELDS_BYTES_MAX));
+      hasLongKeys ||= key.length > INDEX_KEY_BYTES_MAX;
+      found.add(shortenKey(key, INDEX_KEY_BYTES_MAX));
     });
     return { keys: [...found], multikey, hasLongKeys, isMissing };
   }
@@ -119,7 +119,7 @@ export class IndexKeyExtractor {
     const places = this.#positionsIn(document);
     let found = places;
     this.#expand(places, [], (each, from) => {
-      if (shortenKey(each, FIELDS_BYTES_MAX) === key) found = [...from];
+      if (shortenKey(each, INDEX_KEY_BYTES_MAX) === key) found = [...from];
     });
     return found.map(({ value }) => value && readValue(value));
   }
@@ -186,8 +186,8 @@ export class IndexKeyExtractor {
     const expected = types?.[at] ?? type;
     if (type === expected || type === bsonTypes.null) return;
     if (widerTypes.get(type)?.includes(expected) === true) return;
-    const wanted = nameOfType(expected);
-    const got = nameOfType(type);
+    const wanted = typeNameOfCode(expected);
+    const got = typeNameOfCode(type);
     const path = this.#paths[at]?.text;
     throw mqlError(
       "TypeMismatch",

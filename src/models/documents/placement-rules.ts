@@ -55,7 +55,7 @@ export function checkOwningShard(bucket: Bucket, shard: number, written: Written
 }
 
 /** Returns all bucket ids and index ids under which the bucket may have rows. */
-export function rowIdsOf({ id, indexes, placement }: Bucket): readonly number[] {
+export function bucketAndIndexIdsOf({ id, indexes, placement }: Bucket): readonly number[] {
   const move = placement?.move;
   const ofCopy = move ? [move.id, ...move.indexIds.map((_, at) => move.id + 1 + at)] : [];
   return [id, ...indexes.map((index) => index.id), ...ofCopy];
@@ -65,7 +65,7 @@ export function rowIdsOf({ id, indexes, placement }: Bucket): readonly number[] 
  * Returns the definition that the bucket will have after its move. Returns undefined if no move is
  * in progress or the indexes have changed since it began.
  */
-export function movedBucket(bucket: Bucket): Bucket | undefined {
+export function bucketAfterMove(bucket: Bucket): Bucket | undefined {
   const { move } = placementOf(bucket);
   const ids = bucket.indexes.map(({ id }) => id);
   if (move === undefined || String(ids) !== String(move.indexIds)) return undefined;

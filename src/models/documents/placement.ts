@@ -60,7 +60,7 @@ export function isOnlyOnShard(bucket: Placed, shard: number): boolean {
 }
 
 /** Returns whether the bucket is divided by a key other than _id, so an _id can be on any shard. */
-export function hasScatteredIds({ placement }: Placed): boolean {
+export function isDividedByNonIdKey({ placement }: Placed): boolean {
   return placement !== undefined && placement.shards.length > 1 && !placement.key?.has("_id");
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeObject } from "../../../test/support/documents-fixture.ts";
-import { decodeWrites, encodeWrites } from "./prepared-changes.ts";
+import { decodeUnwatchedWrites, encodeUnwatchedWrites } from "./prepared-changes.ts";
 import { UnwatchedWrites } from "./recent-changes.ts";
 
 test("prepared writes are decoded in order, or marked as exceeding the limit", () => {
@@ -12,7 +12,7 @@ test("prepared writes are decoded in order, or marked as exceeding the limit", (
   writes.add({ kind: "insert", before: undefined, after: first });
   writes.add({ kind: "update", before: first, after: second });
   writes.add({ kind: "delete", before: second, after: undefined });
-  assert.deepEqual(decodeWrites(encodeWrites(place, writes)), [place, writes]);
+  assert.deepEqual(decodeUnwatchedWrites(encodeUnwatchedWrites(place, writes)), [place, writes]);
   while (writes.fits) writes.add({ kind: "insert", before: undefined, after: first });
-  assert.equal(decodeWrites(encodeWrites(place, writes))[1].fits, false);
+  assert.equal(decodeUnwatchedWrites(encodeUnwatchedWrites(place, writes))[1].fits, false);
 });

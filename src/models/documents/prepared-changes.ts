@@ -18,7 +18,10 @@ interface Head extends Omit<ChangedBucket, "uuid"> {
 /** The encoding of "no document". It is unambiguous because every stored document has an _id. */
 const none = encodeDocument(new Map());
 
-export function encodeWrites(place: ChangedBucket, { fits, written }: UnwatchedWrites): Buffer {
+export function encodeUnwatchedWrites(
+  place: ChangedBucket,
+  { fits, written }: UnwatchedWrites,
+): Buffer {
   const { namespace, bucket } = place;
   const kinds = fits ? written.map(({ kind }) => kind).join() : undefined;
   const head = documentOf({ namespace, bucket, uuid: place.uuid?.toString("hex"), kinds });
@@ -27,7 +30,7 @@ export function encodeWrites(place: ChangedBucket, { fits, written }: UnwatchedW
   return Buffer.concat(parts);
 }
 
-export function decodeWrites(bytes: Buffer): [ChangedBucket, UnwatchedWrites] {
+export function decodeUnwatchedWrites(bytes: Buffer): [ChangedBucket, UnwatchedWrites] {
   let at = bytes.readInt32LE();
   const head = Object.fromEntries(readDocument(bytes.subarray(0, at))) as unknown as Head;
   const next = (): Buffer | undefined => {

@@ -27,7 +27,7 @@ export function dropStaleEntries(tx: Transaction, catalog: BucketCatalog, bucket
 }
 
 /** Whether an index must refuse duplicates, but does not have the entries of all documents yet. */
-export function lacksUniqueEntries(view: Pick<ReadView, "get">, index: Index): boolean {
+export function isIncompleteUniqueIndex(view: Pick<ReadView, "get">, index: Index): boolean {
   if (index.isRebuilding !== true || index.fields.length === 0) return false;
   if (!index.isUnique && !index.preparesUnique) return false;
   return (

@@ -25,7 +25,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { rowRangeOfPrefix, receiptKind } from "./rows.ts";
+import { rowRangeOfPrefix, receiptRowPrefix } from "./rows.ts";
 
 /** How long a client may wait before it sends a write again. */
 export const RECEIPT_RETENTION_MS = 30 * 60 * 1000;
@@ -57,10 +57,10 @@ export interface RetryableWriteId {
  * first receipt row. Callers can cache the result to avoid hashing on every write.
  */
 export function receiptSessionKey(id: string): Key {
-  return joinKey(receiptKind, sha256(id).slice(0, SESSION_BYTES));
+  return joinKey(receiptRowPrefix, sha256(id).slice(0, SESSION_BYTES));
 }
 
-export interface Receipt {
+export interface RetryableWriteRecord {
   readonly kind: (typeof receiptKinds)[number];
   /** The number of inserted documents, one per statement. It is 1 for other kinds of writes. */
   readonly count: number;
@@ -92,9 +92,9 @@ export function putInsertReceipt(
 
 /** A write to one document. `of` is any version of that document and supplies the _id. */
 export interface WriteReceiptInput {
-  readonly kind: Exclude<Receipt["kind"], "insert">;
+  readonly kind: Exclude<RetryableWriteRecord["kind"], "insert">;
   readonly of: Buffer;
-  readonly answer?: Receipt["answer"];
+  readonly answer?: RetryableWriteRecord["answer"];
 }
 
 /**
@@ -162,7 +162,10 @@ function writeHead(row: Buffer, now: number, number: bigint): void {
  * Returns the receipt of a statement, or undefined if it has not been applied. Throws if the
  * session has since run a newer command.
  */
-export function findReceipt(view: ReadView, name: RetryableWriteId): Receipt | undefined {
+export function findReceipt(
+  view: ReadView,
+  name: RetryableWriteId,
+): RetryableWriteRecord | undefined {
   const bytes = view.get(keyOf(name));
   if (bytes === undefined) return undefined;
   const row = asBuffer(bytes);
@@ -210,24 +213,24 @@ export function dropReceipts(tx: Transaction, session: Key): void {
 }
 
 /** Stores a receipt of another shard, unless its session has a newer one here. */
-export function adoptReceipt(tx: Transaction, key: Key, row: Buffer): void {
+export function importReceiptFromShard(tx: Transaction, key: Key, row: Buffer): void {
   const own = tx.get(key);
   if (own === undefined || numberIn(asBuffer(own)) < numberIn(row)) tx.put(key, row);
 }
 
 export function hasReceipts(view: ReadView): boolean {
-  const { start, end } = rowRangeOfPrefix(receiptKind);
+  const { start, end } = rowRangeOfPrefix(receiptRowPrefix);
   const [first] = view.range(start, end, { limit: 1 });
   return first !== undefined;
 }
 
 /** Deletes a batch of expired receipts. Returns the key to resume from, or undefined when done. */
-export function pruneReceipts(tx: Transaction, from: Key = receiptKind): Key | undefined {
+export function pruneReceipts(tx: Transaction, from: Key = receiptRowPrefix): Key | undefined {
   const old: Key[] = [];
   let count = 0;
   let bytes = 0;
   let next: Key | undefined;
-  for (const [key, value] of tx.range(from, rowRangeOfPrefix(receiptKind).end)) {
+  for (const [key, value] of tx.range(from, rowRangeOfPrefix(receiptRowPrefix).end)) {
     if (count === PRUNED_MAX || bytes > PRUNED_BYTES) {
       next = key;
       break;
@@ -240,7 +243,7 @@ export function pruneReceipts(tx: Transaction, from: Key = receiptKind): Key | u
   return next;
 }
 
-function decode(view: ReadView, name: RetryableWriteId, row: Buffer): Receipt {
+function decode(view: ReadView, name: RetryableWriteId, row: Buffer): RetryableWriteRecord {
   const kind = receiptKinds[row[KIND_AT] as number];
   assert(kind !== undefined, "A receipt must be of a known kind");
   if (kind === "insert") {
@@ -273,7 +276,7 @@ function numberIn(row: Buffer): bigint {
 }
 
 /** The key lengths for the first statement of a command and for later statements. */
-const FIRST_BYTES = receiptKind.length + SESSION_BYTES;
+const FIRST_BYTES = receiptRowPrefix.length + SESSION_BYTES;
 const FURTHER_BYTES = FIRST_BYTES + 4;
 
 function keyOf({ session, statement }: RetryableWriteId): Key {

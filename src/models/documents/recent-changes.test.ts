@@ -5,13 +5,13 @@ import { encodeWatchedScope } from "./change-scope.ts";
 import {
   RECENT_CHANGES_MAX,
   RecentChanges,
-  RING_BYTES,
+  RECENT_CHANGES_BUFFER_BYTES,
   UnwatchedWrites,
 } from "./recent-changes.ts";
 
 const place = { namespace: "n", bucket: "b" };
 
-for (const size of [0, 1000, RING_BYTES / 7]) {
+for (const size of [0, 1000, RECENT_CHANGES_BUFFER_BYTES / 7]) {
   test(`RecentChanges retains every change newer than the last lost change (${size} bytes each)`, () => {
     const recent = new RecentChanges();
     const count = size > 1000 ? 30 : 2 * RECENT_CHANGES_MAX + 3;

@@ -17,7 +17,7 @@ import { isScopeAffected, encodeWatchedScope } from "./change-scope.ts";
 import type { WatchedScope } from "./change-scope.ts";
 import type { ChangedBucket, StoredChange } from "./changes.ts";
 
-export const RING_BYTES = 4 * 1024 * 1024;
+export const RECENT_CHANGES_BUFFER_BYTES = 4 * 1024 * 1024;
 /** The maximum number of changes in memory. A new watch stores them in one short operation. */
 export const RECENT_CHANGES_MAX = 5_000;
 /**
@@ -38,7 +38,7 @@ export class UnwatchedWrites {
   bytes = 0;
 
   get fits(): boolean {
-    return this.bytes <= RING_BYTES / 2 && this.count <= RECENT_CHANGES_MAX;
+    return this.bytes <= RECENT_CHANGES_BUFFER_BYTES / 2 && this.count <= RECENT_CHANGES_MAX;
   }
 
   add(written: WrittenDocument): void {
@@ -53,7 +53,10 @@ interface Entry {
   readonly place: ChangedBucket;
   readonly time: number;
   count: number;
-  /** The offset in the ring. It grows without wrapping, so it is used modulo RING_BYTES. */
+  /**
+   * The offset in the ring. It grows without wrapping, so it is used modulo
+   * RECENT_CHANGES_BUFFER_BYTES.
+   */
   readonly start: number;
   /** The change itself if it has no documents and is therefore not stored in the ring. */
   readonly other: StoredChange | undefined;
@@ -81,16 +84,17 @@ export class RecentChanges {
 
   addWrites(place: ChangedBucket, writes: UnwatchedWrites, time: number): void {
     if (!writes.fits) return this.markLost(encodeWatchedScope(place.namespace, place.bucket), time);
-    const ring = (this.#ring ??= Buffer.allocUnsafeSlow(RING_BYTES));
-    const left = RING_BYTES - (this.#end % RING_BYTES);
+    const ring = (this.#ring ??= Buffer.allocUnsafeSlow(RECENT_CHANGES_BUFFER_BYTES));
+    const left = RECENT_CHANGES_BUFFER_BYTES - (this.#end % RECENT_CHANGES_BUFFER_BYTES);
     const start = writes.bytes > left ? this.#end + left : this.#end;
-    const joined = start % RING_BYTES === 0 ? undefined : this.#joinable(place, time);
+    const joined =
+      start % RECENT_CHANGES_BUFFER_BYTES === 0 ? undefined : this.#joinable(place, time);
     this.#end = start + writes.bytes;
     if (joined !== undefined) joined.count += writes.count;
     else this.#entries.push({ place, time, count: writes.count, start, other: undefined });
     this.#isLastAtEnd = true;
     this.#evictOldest(writes.count);
-    let at = start % RING_BYTES;
+    let at = start % RECENT_CHANGES_BUFFER_BYTES;
     for (const { kind, before, after } of writes.written) {
       ring[at] = kinds.indexOf(kind);
       ring.writeUInt32LE(before?.length ?? 0, at + 1);
@@ -182,7 +186,8 @@ export class RecentChanges {
     const entries = this.#entries;
     this.#count += added;
     for (let old = entries[this.#first]; old !== undefined; old = entries[++this.#first]) {
-      if (this.#count <= RECENT_CHANGES_MAX && old.start >= this.#end - RING_BYTES) break;
+      if (this.#count <= RECENT_CHANGES_MAX && old.start >= this.#end - RECENT_CHANGES_BUFFER_BYTES)
+        break;
       this.#count -= old.count;
       this.markLost(encodeWatchedScope(old.place.namespace, old.place.bucket), old.time);
     }
@@ -193,7 +198,7 @@ export class RecentChanges {
 
   *#read({ place, time, count, start }: Entry): Iterable<StoredChange> {
     const ring = this.#ring as Buffer;
-    let at = start % RING_BYTES;
+    let at = start % RECENT_CHANGES_BUFFER_BYTES;
     const next = (length: number): Buffer | undefined => {
       return length === 0 ? undefined : ring.subarray(at, (at += length));
     };

@@ -58,8 +58,8 @@ export const nextChangeKey: Key = `D${keyU8(6)}`;
 export const watchedScopesKey: Key = `D${keyU8(7)}`;
 const buildKind: Key = `D${keyU8(8)}`;
 const vectorKind: Key = `D${keyU8(9)}`;
-export const bindingKind: Key = `D${keyU8(10)}`;
-export const receiptKind: Key = `D${keyU8(11)}`;
+export const bindingRowPrefix: Key = `D${keyU8(10)}`;
+export const receiptRowPrefix: Key = `D${keyU8(11)}`;
 const orderKind: Key = `D${keyU8(12)}`;
 const positionKind: Key = `D${keyU8(13)}`;
 const removedKind: Key = `D${keyU8(14)}`;
@@ -71,15 +71,15 @@ export const ROW_PREFIX_BYTES = 6;
 const HASH_BYTES = 32;
 /** The maximum lengths of an id key and of an entry's fields. Longer keys are truncated. */
 export const ID_KEY_BYTES_MAX = 900;
-export const FIELDS_BYTES_MAX = 990;
+export const INDEX_KEY_BYTES_MAX = 990;
 /** The number of bytes that a truncated key keeps before its hash. */
-export const TRUNCATED_ID_BYTES = ID_KEY_BYTES_MAX - HASH_BYTES;
-export const TRUNCATED_FIELDS_BYTES = FIELDS_BYTES_MAX - HASH_BYTES;
+export const ID_KEY_KEPT_PREFIX_BYTES = ID_KEY_BYTES_MAX - HASH_BYTES;
+export const INDEX_KEY_KEPT_PREFIX_BYTES = INDEX_KEY_BYTES_MAX - HASH_BYTES;
 /** The length of the id key of an ObjectId. */
 const USUAL_ID_BYTES = 13;
 
 assert(
-  ROW_PREFIX_BYTES + ID_KEY_BYTES_MAX + FIELDS_BYTES_MAX <= keyBytesMax,
+  ROW_PREFIX_BYTES + ID_KEY_BYTES_MAX + INDEX_KEY_BYTES_MAX <= keyBytesMax,
   "Entries of indexes must fit into keys",
 );
 
@@ -146,7 +146,7 @@ export function rowRangeOfPrefix(start: Key): RowRange {
 const none = Buffer.alloc(0);
 
 /** Returns the value of an index entry, which encodes the length of the id key in its row key. */
-export function entryValue(idKey: Pick<Key, "length">): Buffer {
+export function encodeIndexEntryValue(idKey: Pick<Key, "length">): Buffer {
   if (idKey.length === USUAL_ID_BYTES) return none;
   const value = Buffer.allocUnsafe(2);
   value.writeUInt16LE(idKey.length);

@@ -6,7 +6,7 @@ import type { CoordinateRange } from "../../mql/filter/geo/plane-cells.ts";
 import type { GeoIndex, SearchIndexes } from "../../mql/filter/search-indexes.ts";
 import { TextIndex } from "../../mql/filter/text/text-index.ts";
 import type { Index } from "./bucket.ts";
-import { textWeightsOf, isTextKey } from "./text-definition.ts";
+import { textWeightsOf, isTextKeyPattern } from "./text-definition.ts";
 
 /**
  * Returns the text and geo indexes that queries may use, excluding hidden indexes and new indexes
@@ -16,7 +16,7 @@ export function searchIndexesOf(indexes: readonly Index[]): SearchIndexes {
   const usable = indexes.filter(({ isHidden, state, isRebuilding }) => {
     return !isHidden && (state === "ready" || isRebuilding === true);
   });
-  const text = usable.find(({ key }) => isTextKey(key));
+  const text = usable.find(({ key }) => isTextKeyPattern(key));
   return { text: text && textIndexOf(text), geo: usable.flatMap(geoIndexesOf) };
 }
 
@@ -43,7 +43,7 @@ export function geoIndexesOf({ key }: Index): readonly GeoIndex[] {
 }
 
 /** Returns the range of coordinates that a 2d index with these options accepts. */
-export function planeInterval(others: BsonDocument | undefined): CoordinateRange {
+export function coordinateRangeOf2dIndex(others: BsonDocument | undefined): CoordinateRange {
   const bound = (name: string, usual: number): number => {
     const value = others?.get(name);
     return isNumeric(value) ? toDouble(value) : usual;

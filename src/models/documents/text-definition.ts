@@ -3,7 +3,7 @@
  * fields move to `weights` and { _fts: "text", _ftsx: 1 } replaces them in the key pattern.
  */
 import { toDouble } from "../../bson/arithmetic.ts";
-import { isDocument, isNumeric, typeName } from "../../bson/types.ts";
+import { isDocument, isNumeric, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { isLanguage } from "../../mql/filter/text/words.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -17,13 +17,13 @@ interface Definition {
 /** The exclusive upper bound of a field weight. */
 const WEIGHT_MAX = 100_000;
 
-export function isTextKey(key: BsonDocument): boolean {
+export function isTextKeyPattern(key: BsonDocument): boolean {
   return [...key.values()].includes("text");
 }
 
 /** Normalizes a text or 2dsphere index definition for storage. Other definitions are unchanged. */
 export function normalizeIndexDefinition({ key, others }: Definition): Definition {
-  if (!isTextKey(key)) return { key, others: withGeoVersion(key, others) };
+  if (!isTextKeyPattern(key)) return { key, others: withGeoVersion(key, others) };
   const stored = new Map<string, BsonValue>();
   const weights = new Map(textWeightsOf(others));
   for (const [path, kind] of key) {
@@ -83,7 +83,7 @@ export function checkTextIndex({ key, others }: Definition): void {
   for (const [name, expected] of Object.entries(optionTypes)) {
     const value = others?.get(name);
     if (value === undefined || typeof value === "string") continue;
-    const text = `The field '${name}' must be ${expected}, but got ${typeName(value)}`;
+    const text = `The field '${name}' must be ${expected}, but got ${typeNameOfValue(value)}`;
     throw mqlError("TypeMismatch", text);
   }
   checkWeights(others?.get("weights"), key.has("_fts"));
@@ -101,7 +101,7 @@ export function checkTextIndex({ key, others }: Definition): void {
 function checkWeights(weights: BsonValue | undefined, isNeeded: boolean): void {
   if (typeof weights === "string") return;
   if (weights !== undefined && !isDocument(weights)) {
-    const text = `The field 'weights' must be an object, but got ${typeName(weights)}`;
+    const text = `The field 'weights' must be an object, but got ${typeNameOfValue(weights)}`;
     throw mqlError("TypeMismatch", text);
   }
   if (isNeeded && (weights === undefined || weights.size === 0)) {

@@ -8,10 +8,10 @@ import { CronosError } from "../../base/errors.ts";
 import { decimalOf, signedCoefficient } from "../../bson/decimal-arithmetic.ts";
 import {
   finiteDecimalPattern,
-  plainNotation,
-  scientificNotation,
+  formatPlainNotation,
+  formatScientificNotation,
 } from "../../bson/decimal-text.ts";
-import { EXPONENT_MIN, readDecimal, writeDecimal } from "../../bson/decimal.ts";
+import { DECIMAL128_EXPONENT_MIN, readDecimal, writeDecimal } from "../../bson/decimal.ts";
 import type { Decimal as AnyDecimal, FiniteDecimal } from "../../bson/decimal.ts";
 import { Decimal128 } from "../../bson/types.ts";
 
@@ -72,7 +72,10 @@ export function decodeDecimal128(bytes: Buffer): Decimal {
 }
 
 /** Formats a decimal, by default without an exponent ("-0.05", "1500"). Trailing zeros are kept. */
-export function decimalText({ coefficient, exponent }: Decimal, notation = plainNotation): string {
+export function decimalText(
+  { coefficient, exponent }: Decimal,
+  notation = formatPlainNotation,
+): string {
   if (coefficient < 0n) return `-${notation(String(-coefficient), exponent)}`;
   return notation(String(coefficient), exponent);
 }
@@ -83,10 +86,11 @@ function fitted(decimal: Decimal): FiniteDecimal {
   const result = decimalOf(coefficient, exponent);
   // Underflow: the exponent's lower limit removes digits that the limit of 34 digits would keep.
   const isUnderflow =
-    exponent < EXPONENT_MIN &&
-    significantDigits(result) !== significantDigits(decimalOf(coefficient, EXPONENT_MIN));
+    exponent < DECIMAL128_EXPONENT_MIN &&
+    significantDigits(result) !==
+      significantDigits(decimalOf(coefficient, DECIMAL128_EXPONENT_MIN));
   if (result.kind === "finite" && !isUnderflow) return result;
-  const shown = decimalText(decimal, scientificNotation);
+  const shown = decimalText(decimal, formatScientificNotation);
   throw new CronosError(
     "INVALID_ARGUMENT",
     `Exponent is out of range for Decimal128 encoding of ${shown}`,

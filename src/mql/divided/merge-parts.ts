@@ -7,8 +7,8 @@ import { compareKeys } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { findElement } from "../../bson/read.ts";
-import { computeWithPauses } from "../pauses.ts";
-import { shouldPauseAfter } from "../pipeline/stage.ts";
+import { computeYieldingIfSlow } from "../pauses.ts";
+import { shouldYieldAfterDocument } from "../pipeline/stage.ts";
 import type { SortKey, SortOrder } from "../sort-order.ts";
 import type { Steps, Pausable } from "../steps.ts";
 
@@ -51,9 +51,9 @@ export function* mergeShardResults(
     for (; step.done !== true && step.value === undefined; step = part.next()) yield undefined;
     if (step.done === true) return;
     const document = step.value as Buffer;
-    const key = order === undefined ? [] : yield* computeWithPauses(order.keyOf, document);
+    const key = order === undefined ? [] : yield* computeYieldingIfSlow(order.keyOf, document);
     heads.push({ part, document, key, id: idOf(document) });
-    if (shouldPauseAfter(document)) yield undefined;
+    if (shouldYieldAfterDocument(document)) yield undefined;
   }
   const open = parts.map((part) => part[Symbol.iterator]());
   try {

@@ -24,7 +24,7 @@ const combinedBy: ReadonlyMap<string, string> = new Map([
  * Splits a stage that has already been validated. Returns undefined if the stage needs all
  * documents in one process.
  */
-export function partialGroup({ name, argument }: StageSpec): PartialGroup | undefined {
+export function splitGroupStage({ name, argument }: StageSpec): PartialGroup | undefined {
   if (name === "$group") return split(argument as BsonDocument, []);
   const count = documentOf({ $sum: 1 });
   if (name === "$sortByCount") {

@@ -20,7 +20,7 @@ import type { Pipeline, PipelineEnd, PipelineSources } from "../pipeline/pipelin
 import { scoredDocument } from "../pipeline/stages/vector-search.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Steps } from "../steps.ts";
-import { partialGroup } from "./partial-group.ts";
+import { splitGroupStage } from "./partial-group.ts";
 import { splitFind } from "./split-find.ts";
 import type { ShardFindRequest, FullFindRequest } from "./split-find.ts";
 
@@ -73,7 +73,7 @@ function splitStages(stages: BsonArray, whole: Pipeline, context: QueryContext):
   const dependent = specs.findIndex(({ name }) => !independent.has(name));
   const first = dependent < 0 ? specs : specs.slice(0, dependent);
   const next = specs[dependent];
-  const group = next && partialGroup(next);
+  const group = next && splitGroupStage(next);
   if (group !== undefined) {
     const rest = compilePipeline([...group.combining, ...stages.slice(dependent + 1)], context);
     const pipeline = [...stages.slice(0, dependent), group.onShards];

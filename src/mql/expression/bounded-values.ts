@@ -5,7 +5,7 @@
 import { partitionPoint } from "../../base/partition-point.ts";
 import { countWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { shouldPause } from "../pauses.ts";
+import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
 import { measureValueMemory } from "../value-memory.ts";
 import { checkElementCount } from "./expression-limits.ts";
@@ -60,7 +60,7 @@ export class TopNByKey<Key> {
       const middle = (low + high) >>> 1;
       if ((yield* compare(this.#keys[middle] as Key)) >= 0) low = middle + 1;
       else high = middle;
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
     }
     if (low < this.#count) this.#insert(low, key, value);
   }

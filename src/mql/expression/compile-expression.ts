@@ -6,7 +6,7 @@ import { countWork } from "../../base/work-meter.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { runOutsideFrames, interruptIfOverBudget, isResumed } from "../pauses.ts";
+import { runOutsideResumableCall, interruptIfOverBudget, isInResumableCall } from "../pauses.ts";
 import { checkFieldName } from "../pipeline/field-path.ts";
 import type { QueryContext } from "../query-context.ts";
 import { showValue } from "../show-value.ts";
@@ -38,7 +38,7 @@ export function compileExpression(value: BsonValue, context: QueryContext): Expr
     isConstant: expression.isConstant,
     fields: expression.fields,
     evaluate(document, variables) {
-      if (!hasFrames && isResumed()) runOutsideFrames(withFrames);
+      if (!hasFrames && isInResumableCall()) runOutsideResumableCall(withFrames);
       countWork(nodes);
       interruptIfOverBudget();
       work.begin();

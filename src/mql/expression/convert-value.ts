@@ -12,9 +12,9 @@ import {
   toBsonDouble,
   isInt32,
   isNumeric,
-  nameOfType,
+  typeNameOfCode,
   ObjectId,
-  typeName,
+  typeNameOfValue,
   bsonTypeOf,
 } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -55,7 +55,7 @@ export function convertValue(value: BsonValue, target: ConversionTarget): BsonVa
 }
 
 function unsupported(value: BsonValue, type: number): never {
-  const types = `from ${typeName(value)} to ${nameOfType(type)}`;
+  const types = `from ${typeNameOfValue(value)} to ${typeNameOfCode(type)}`;
   const text = `Unsupported conversion ${types} in $convert with no onError value`;
   throw mqlError("ConversionFailure", text);
 }

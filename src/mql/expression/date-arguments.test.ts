@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BsonDate, ObjectId, Timestamp } from "../../bson/types.ts";
-import { dateArgument, unixMsOfValue, unitArgument, weekdayArgument } from "./date-arguments.ts";
+import {
+  parseDateArgument,
+  unixMsOfValue,
+  parseUnitArgument,
+  parseWeekdayArgument,
+} from "./date-arguments.ts";
 
 test("unixMsOfValue() accepts dates, timestamps and ObjectIds", () => {
   assert.equal(unixMsOfValue(new BsonDate(5)), 5);
@@ -14,16 +19,16 @@ test("unixMsOfValue() accepts dates, timestamps and ObjectIds", () => {
   assert.equal(unixMsOfValue(new ObjectId("ffffffff0000000000000000")), -1000);
   assert.equal(unixMsOfValue("2024-01-01"), undefined);
   assert.throws(() => unixMsOfValue(new BsonDate(9e15)), /outside of the supported range/);
-  assert.throws(() => dateArgument("x"), /can't convert from BSON type string to Date/);
+  assert.throws(() => parseDateArgument("x"), /can't convert from BSON type string to Date/);
 });
 
 test("names of units and weekdays", () => {
-  assert.equal(unitArgument("week", "$dateDiff"), "week");
+  assert.equal(parseUnitArgument("week", "$dateDiff"), "week");
   assert.throws(
-    () => unitArgument("Week", "$dateDiff"),
+    () => parseUnitArgument("Week", "$dateDiff"),
     /cannot be recognized as a time unit: Week/,
   );
-  assert.equal(weekdayArgument("SUN", "$dateDiff"), 0);
-  assert.equal(weekdayArgument("friday", "$dateDiff"), 5);
-  assert.throws(() => weekdayArgument("fr", "$dateDiff"), /cannot be recognized as a day/);
+  assert.equal(parseWeekdayArgument("SUN", "$dateDiff"), 0);
+  assert.equal(parseWeekdayArgument("friday", "$dateDiff"), 5);
+  assert.throws(() => parseWeekdayArgument("fr", "$dateDiff"), /cannot be recognized as a day/);
 });

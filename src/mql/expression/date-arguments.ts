@@ -1,7 +1,7 @@
 /** Validates the dates, time zones and time units that operators take as arguments. */
 import { TIME_MAX } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
-import { BsonDate, ObjectId, Timestamp, typeName } from "../../bson/types.ts";
+import { BsonDate, ObjectId, Timestamp, typeNameOfValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
 import type { MaybeValue } from "./scope.ts";
@@ -12,7 +12,7 @@ import { timeZoneOf } from "./time-zone.ts";
  * types.
  */
 export function unixMsOfValue(value: MaybeValue): number | undefined {
-  if (value instanceof BsonDate) return checkedTime(value.ms);
+  if (value instanceof BsonDate) return requireTimeInRange(value.ms);
   if (value instanceof Timestamp) return value.seconds * 1000;
   return value instanceof ObjectId ? objectIdTime(value) : undefined;
 }
@@ -23,21 +23,21 @@ export function objectIdTime({ hex }: ObjectId): number {
 }
 
 /** Returns `ms`, or throws if it is outside the supported range of dates. */
-export function checkedTime(ms: number): number {
+export function requireTimeInRange(ms: number): number {
   if (Math.abs(ms) <= TIME_MAX) return ms;
   throw mqlError("Overflow", `Date is outside of the supported range: ${ms} ms`);
 }
 
 /** Works like unixMsOfValue(), but throws for a type that has no time. */
-export function dateArgument(value: MaybeValue): number {
+export function parseDateArgument(value: MaybeValue): number {
   const time = unixMsOfValue(value);
   if (time !== undefined) return time;
-  throw mqlError(16006, `can't convert from BSON type ${typeName(value)} to Date`);
+  throw mqlError(16006, `can't convert from BSON type ${typeNameOfValue(value)} to Date`);
 }
 
-export function zoneArgument(value: MaybeValue): TimeZone {
+export function parseZoneArgument(value: MaybeValue): TimeZone {
   if (typeof value === "string") return timeZoneOf(value);
-  throw mqlError(40517, `timezone must evaluate to a string, found ${typeName(value)}`);
+  throw mqlError(40517, `timezone must evaluate to a string, found ${typeNameOfValue(value)}`);
 }
 
 const units = [
@@ -59,10 +59,10 @@ export function findTimeUnit(name: string): TimeUnit | undefined {
   return units.find((unit) => unit === name);
 }
 
-export function unitArgument(value: MaybeValue, operator: string): TimeUnit {
+export function parseUnitArgument(value: MaybeValue, operator: string): TimeUnit {
   if (typeof value !== "string") {
     const text = `${operator} requires 'unit' to be a string, but got`;
-    throw mqlError(5439013, `${text} ${typeName(value)}`);
+    throw mqlError(5439013, `${text} ${typeNameOfValue(value)}`);
   }
   const unit = findTimeUnit(value);
   if (unit !== undefined) return unit;
@@ -73,10 +73,10 @@ export function unitArgument(value: MaybeValue, operator: string): TimeUnit {
 const weekdays = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 
 /** Parses a weekday name, which may be abbreviated as in "mon". Returns 0 for Sunday. */
-export function weekdayArgument(value: MaybeValue, operator: string): number {
+export function parseWeekdayArgument(value: MaybeValue, operator: string): number {
   if (typeof value !== "string") {
     const text = `${operator} requires 'startOfWeek' to be a string, but got`;
-    throw mqlError(5439015, `${text} ${typeName(value)}`);
+    throw mqlError(5439015, `${text} ${typeNameOfValue(value)}`);
   }
   const name = value.toLowerCase();
   const weekday = weekdays.findIndex((day) => day === name || day.slice(0, 3) === name);

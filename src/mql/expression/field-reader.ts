@@ -14,7 +14,7 @@ import {
   readInSteps,
 } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { interruptIfOverBudget, finishInterruptibly, shouldPause } from "../pauses.ts";
+import { interruptIfOverBudget, finishInterruptibly, shouldYieldToEventLoop } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
 import type { MaybeValue } from "./scope.ts";
 
@@ -101,7 +101,7 @@ export class FieldReader {
     const values: BsonValue[] = [];
     const elements = new ElementCursor(bytes, found.at);
     while (elements.next()) {
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
       if (elements.type !== bsonTypes.document) continue;
       const value = isLargeRaw(elements)
         ? yield* this.#inLarge(bytes, elements.at, depth + 1)

@@ -8,7 +8,7 @@ import { compareValues } from "../../bson/compare.ts";
 import type { Decimal128 } from "../../bson/types.ts";
 import { toBsonDouble } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { shouldPause } from "../pauses.ts";
+import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { Steps } from "../steps.ts";
 
 export interface InterpolationSeries {
@@ -23,7 +23,7 @@ export interface InterpolationSeries {
 export function* interpolateNulls(series: InterpolationSeries): Steps<BsonNumber | null> {
   let left = -1;
   for (let right = 0; right < series.count; right++) {
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
     const value = series.valueAt(right);
     if (value === null) continue;
     if (left >= 0 && right - left > 1) yield* between(series, left, right);

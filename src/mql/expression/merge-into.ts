@@ -1,6 +1,6 @@
 /** Merges documents for the $mergeObjects operator and accumulator. */
 import { countWork } from "../../base/work-meter.ts";
-import { isDocument, typeName } from "../../bson/types.ts";
+import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
@@ -15,7 +15,7 @@ export function mergeInto(result: Map<string, BsonValue>, value: MaybeValue): vo
   if (isNullish(value)) return;
   if (!isDocument(value)) {
     const text = "$mergeObjects requires object inputs, but input";
-    throw mqlError(40400, `${text} ${showValue(value)} is of type ${typeName(value)}`);
+    throw mqlError(40400, `${text} ${showValue(value)} is of type ${typeNameOfValue(value)}`);
   }
   countWork(2 * value.size);
   for (const [name, field] of value) result.set(name, field);

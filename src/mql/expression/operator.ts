@@ -3,18 +3,18 @@
  * to implementations. The helpers check and evaluate the arguments, and pass their values to a
  * callback:
  *
- *   { $abs: "$a" } or { $abs: ["$a"] }       unaryOperator((value) => …)
- *   { $concat: ["$a", "$b", "c"] }           variadicOperator((values) => …)
- *   { $trim: { input: "$a", chars: "x" } }   namedArgsOperator({ required: ["input"], … })
+ *   { $abs: "$a" } or { $abs: ["$a"] }       defineUnaryOperator((value) => …)
+ *   { $concat: ["$a", "$b", "c"] }           defineVariadicOperator((values) => …)
+ *   { $trim: { input: "$a", chars: "x" } }   defineNamedArgsOperator({ required: ["input"], … })
  *
  * An operator that controls the evaluation of its arguments, such as a loop, implements `Operator`
  * directly.
  */
 import { isCronosError } from "../../base/errors.ts";
-import { isArray, isDocument, typeName } from "../../bson/types.ts";
+import { isArray, isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { runOutsideFrames, unfinished } from "../pauses.ts";
+import { runOutsideResumableCall, unfinished } from "../pauses.ts";
 import type { Expression, Variables } from "./expression.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import type { ExpressionScope, MaybeValue } from "./scope.ts";
@@ -69,7 +69,7 @@ export function compositeExpression(parts: readonly Expression[], evaluate: Eval
   const isConstant = parts.every((part) => part.isConstant);
   if (!isConstant) return { evaluate, isConstant, fields: fieldsReadBy(parts) };
   try {
-    const value = runOutsideFrames(() => evaluate(noDocument, undefined), FOLDING_WORK);
+    const value = runOutsideResumableCall(() => evaluate(noDocument, undefined), FOLDING_WORK);
     if (value !== unfinished) return constantExpression(value);
   } catch (error) {
     if (!isCronosError(error)) throw error;
@@ -106,7 +106,7 @@ function checkCount(count: number, name: string, { min, max }: Arity): void {
   throw mqlError(28667, `Expression ${name} takes ${range}, but ${count} were passed in.`);
 }
 
-export function unaryOperator(
+export function defineUnaryOperator(
   apply: (value: MaybeValue, call: OperatorCall) => MaybeValue,
 ): Operator {
   return (argument, call) => {
@@ -118,7 +118,7 @@ export function unaryOperator(
   };
 }
 
-export function binaryOperator(
+export function defineBinaryOperator(
   apply: (a: MaybeValue, b: MaybeValue, call: OperatorCall) => MaybeValue,
 ): Operator {
   return (argument, call) => {
@@ -131,7 +131,7 @@ export function binaryOperator(
   };
 }
 
-export function variadicOperator(
+export function defineVariadicOperator(
   apply: (values: readonly MaybeValue[], call: OperatorCall) => MaybeValue,
   arity?: Arity,
 ): Operator {
@@ -184,7 +184,7 @@ export function parseParameters<Name extends string>(
   if (!isDocument(argument)) {
     const text = isOld
       ? `${name} only supports an object as its argument`
-      : `${name} requires an object as an argument, found: ${typeName(argument)}`;
+      : `${name} requires an object as an argument, found: ${typeNameOfValue(argument)}`;
     throw mqlError(codes.notDocument ?? "FailedToParse", text);
   }
   const known: readonly string[] = [...required, ...optional];
@@ -207,7 +207,7 @@ export function parseParameters<Name extends string>(
   return argument as ReadonlyMap<Name, BsonValue>;
 }
 
-export function namedArgsOperator<Name extends string>(
+export function defineNamedArgsOperator<Name extends string>(
   parameters: ParameterSpec<Name>,
   apply: (given: ParameterValues<Name>, call: OperatorCall) => MaybeValue,
 ): Operator {

@@ -1,6 +1,6 @@
 /** Parses the argument of $median and $percentile, and implements their accumulator. */
 import { toDouble } from "../../bson/arithmetic.ts";
-import { toBsonDouble, isArray, isDocument, isNumeric, typeName } from "../../bson/types.ts";
+import { toBsonDouble, isArray, isDocument, isNumeric, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
@@ -65,7 +65,7 @@ function wantedOf(value: BsonValue, scope: ExpressionScope): readonly number[] {
     const wanted = isNumeric(each) ? toDouble(each) : Number.NaN;
     if (wanted >= 0 && wanted <= 1) return wanted;
     const text = "The $percentile 'p' field must be an array of numbers from [0.0, 1.0]";
-    throw mqlError(7750303, `${text}, but found: ${showValue(each)} (${typeName(each)})`);
+    throw mqlError(7750303, `${text}, but found: ${showValue(each)} (${typeNameOfValue(each)})`);
   });
 }
 

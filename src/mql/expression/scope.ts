@@ -12,7 +12,7 @@ export type MaybeValue = BsonValue | undefined;
 
 export type ExpressionCompiler = (value: BsonValue, scope: ExpressionScope) => Expression;
 
-interface ScopeParts {
+interface ScopeDependencies {
   readonly query: QueryContext;
   readonly compile: ExpressionCompiler;
   readonly work?: ExpressionBudget;
@@ -29,7 +29,7 @@ export class ExpressionScope {
   readonly #names: ReadonlySet<string>;
   readonly #hasFrames: boolean;
 
-  constructor({ query, compile, work, names, hasFrames = false }: ScopeParts) {
+  constructor({ query, compile, work, names, hasFrames = false }: ScopeDependencies) {
     this.#hasFrames = hasFrames;
     this.query = query;
     this.work = work ?? new ExpressionBudget();

@@ -6,7 +6,7 @@ import { isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { toExactBigInt } from "../../bson/arithmetic.ts";
 import type { Collation } from "../collation.ts";
-import { compareOrSteps } from "../compare-large.ts";
+import { compareNowOrInSteps } from "../compare-large.ts";
 import type { ComparisonOrSteps } from "../compare-large.ts";
 import { mqlError } from "../mql-error.ts";
 import type { Pausable } from "../steps.ts";
@@ -20,8 +20,8 @@ export type CompareElements = (a: BsonValue, b: BsonValue) => ComparisonOrSteps;
 export function compileSortPattern(pattern: BsonValue, collation?: Collation): CompareElements {
   const compareText = collation?.compareText;
   const inDirection = (direction: BsonValue): CompareElements => {
-    if (directionOf(direction) > 0) return (a, b) => compareOrSteps(a, b, compareText);
-    return (a, b) => compareOrSteps(b, a, compareText);
+    if (directionOf(direction) > 0) return (a, b) => compareNowOrInSteps(a, b, compareText);
+    return (a, b) => compareNowOrInSteps(b, a, compareText);
   };
   if (!isDocument(pattern)) return inDirection(pattern);
   if (pattern.size === 0) {

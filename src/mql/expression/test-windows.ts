@@ -5,7 +5,7 @@ import { areEqual } from "../../bson/compare.ts";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { documentOf } from "../../bson/types.ts";
-import { resultsWithoutPauses } from "../steps.ts";
+import { skipYieldPoints } from "../steps.ts";
 import { formatOutcome } from "./test-cases.ts";
 import { compileWindowFunction } from "./window-functions.ts";
 
@@ -38,7 +38,7 @@ export function evaluateWindowCase({ spec, points, window }: WindowCase): string
         return [Math.max(0, index - before), Math.min(pairs.length, index + behind + 1)];
       },
     });
-    return [...resultsWithoutPauses(results)];
+    return [...skipYieldPoints(results)];
   });
 }
 

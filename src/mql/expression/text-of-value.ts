@@ -1,6 +1,13 @@
 /** Coerces values to strings for the string operators. */
 import { printDecimal } from "../../bson/decimal-text.ts";
-import { BsonDate, BsonSymbol, Code, Decimal128, Double, typeName } from "../../bson/types.ts";
+import {
+  BsonDate,
+  BsonSymbol,
+  Code,
+  Decimal128,
+  Double,
+  typeNameOfValue,
+} from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { formatDouble } from "./double-text.ts";
 import { isNullish } from "./scope.ts";
@@ -19,7 +26,7 @@ export function coerceToString(value: MaybeValue): string {
   if (value instanceof BsonDate) return formatIsoDate(value);
   if (value instanceof BsonSymbol) return value.text;
   if (value instanceof Code && value.scope === undefined) return value.code;
-  throw mqlError(16007, `can't convert from BSON type ${typeName(value)} to String`);
+  throw mqlError(16007, `can't convert from BSON type ${typeNameOfValue(value)} to String`);
 }
 
 /** Formats a date in ISO 8601. Throws if its year is outside the range from 0 to 9999. */

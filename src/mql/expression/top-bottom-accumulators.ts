@@ -2,7 +2,7 @@
  * Implements $top, $bottom, $topN and $bottomN, which return values from the first or last
  * documents of a group in a given sort order.
  */
-import { isDocument, typeName } from "../../bson/types.ts";
+import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { compileSort } from "../compile-sort.ts";
 import type { MqlDocument } from "../mql-document.ts";
@@ -30,7 +30,7 @@ export function compileTopOrBottom(
   if (!isDocument(sortBy)) {
     throw mqlError(
       10065,
-      `invalid parameter: expected an object (sortBy), found ${typeName(sortBy)}`,
+      `invalid parameter: expected an object (sortBy), found ${typeNameOfValue(sortBy)}`,
     );
   }
   if (sortBy.size === 0) {

@@ -47,7 +47,7 @@ export interface ValueAccumulator {
  * Adds a small value immediately. For a large value, returns a generator that adds it while
  * yielding to the event loop.
  */
-export function addOrReturnSteps(
+export function addNowOrInSteps(
   accumulator: ValueAccumulator,
   value: MaybeValue,
 ): Pausable<void> | undefined {

@@ -1,10 +1,10 @@
 /** Compiles the $setWindowFields functions that are not accumulators. */
 import { toDouble, toExactBigInt } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
-import { BsonDate, Decimal128, isDocument, isNumeric, typeName } from "../../bson/types.ts";
+import { BsonDate, Decimal128, isDocument, isNumeric, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { shouldPause } from "../pauses.ts";
+import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import { showValue } from "../show-value.ts";
 import { compileExpression } from "./compile-expression.ts";
@@ -12,8 +12,8 @@ import { interpolateNulls, movingAverage } from "./interpolation.ts";
 import { isNullish } from "./scope.ts";
 import type { MaybeValue } from "./scope.ts";
 import type { PartitionInputs, WindowFunction, WindowUsage } from "./window-function.ts";
-import { covarianceCompiler, compileDerivative, compileIntegral } from "./window-numbers.ts";
-import { windowParameters } from "./window-parameters.ts";
+import { createCovarianceCompiler, compileDerivative, compileIntegral } from "./window-numbers.ts";
+import { parseWindowParameters } from "./window-parameters.ts";
 
 type Compile = (argument: BsonValue, context: QueryContext, name: string) => WindowFunction;
 
@@ -27,8 +27,8 @@ const functions: ReadonlyMap<string, Compile> = new Map<string, Compile>([
   ["$locf", compileLastValue],
   ["$derivative", compileDerivative],
   ["$integral", compileIntegral],
-  ["$covariancePop", covarianceCompiler(0)],
-  ["$covarianceSamp", covarianceCompiler(1)],
+  ["$covariancePop", createCovarianceCompiler(0)],
+  ["$covarianceSamp", createCovarianceCompiler(1)],
 ]);
 
 /**
@@ -90,7 +90,7 @@ function required(given: ReadonlyMap<string, BsonValue>, name: string, field: st
 }
 
 function compileShift(argument: BsonValue, context: QueryContext, name: string): WindowFunction {
-  const given = windowParameters(name, argument, ["by", "output", "default"]);
+  const given = parseWindowParameters(name, argument, ["by", "output", "default"]);
   const output = compileExpression(required(given, name, "output"), context);
   const by = required(given, name, "by");
   const distance = isNumeric(by) ? toExactBigInt(by) : undefined;
@@ -123,7 +123,7 @@ function compileMovingAverage(
   context: QueryContext,
   name: string,
 ): WindowFunction {
-  const given = windowParameters(name, argument, ["input", "N", "alpha"]);
+  const given = parseWindowParameters(name, argument, ["input", "N", "alpha"]);
   const input = compileExpression(required(given, name, "input"), context);
   const weight = weightOf(given);
   return {
@@ -197,7 +197,7 @@ function compileLinearFill(
       for (const value of sortValues) {
         positionOf(value);
         checkSameType(value, sortValues[0]);
-        if (shouldPause()) yield undefined;
+        if (shouldYieldToEventLoop()) yield undefined;
       }
       const placeAt = (index: number) => positionOf(sortValues[index]);
       yield* interpolateNulls({
@@ -213,7 +213,7 @@ function positionOf(value: MaybeValue): BsonNumber {
   if (value instanceof BsonDate) return BigInt(value.ms);
   if (isNumeric(value)) return value;
   const text = "$linearFill: the sortBy field must be numeric or a date, but found";
-  throw mqlError("TypeMismatch", `${text} ${typeName(value)}`);
+  throw mqlError("TypeMismatch", `${text} ${typeNameOfValue(value)}`);
 }
 
 function checkSameType(a: MaybeValue, b: MaybeValue): void {
@@ -226,5 +226,5 @@ function numberOrNull(value: MaybeValue): BsonNumber | null {
   if (isNullish(value)) return null;
   if (isNumeric(value)) return value;
   const text = "Value to be filled must be numeric or nullish, but found";
-  throw mqlError("TypeMismatch", `${text} ${typeName(value)}`);
+  throw mqlError("TypeMismatch", `${text} ${typeNameOfValue(value)}`);
 }

@@ -3,10 +3,10 @@ import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../base/calendar.ts";
 import { countWork } from "../../base/work-meter.ts";
 import { add, divide, multiply, subtract, toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
-import { BsonDate, toBsonDouble, isArray, isNumeric, typeName } from "../../bson/types.ts";
+import { BsonDate, toBsonDouble, isArray, isNumeric, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { shouldPause } from "../pauses.ts";
+import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Steps } from "../steps.ts";
 import { compileExpression } from "./compile-expression.ts";
@@ -14,7 +14,7 @@ import type { Expression } from "./expression.ts";
 import { isNullish } from "./scope.ts";
 import type { MaybeValue } from "./scope.ts";
 import type { PartitionInputs, WindowFunction, WindowUsage } from "./window-function.ts";
-import { windowParameters } from "./window-parameters.ts";
+import { parseWindowParameters } from "./window-parameters.ts";
 
 /**
  * The time units allowed for the sort field, in milliseconds. Longer units have no fixed length.
@@ -35,7 +35,7 @@ interface Slope {
 }
 
 function slopeOf(argument: BsonValue, context: QueryContext, name: string): Slope {
-  const given = windowParameters(name, argument, ["input", "unit"]);
+  const given = parseWindowParameters(name, argument, ["input", "unit"]);
   const input = given.get("input");
   const unit = given.get("unit");
   if (input === undefined)
@@ -44,7 +44,7 @@ function slopeOf(argument: BsonValue, context: QueryContext, name: string): Slop
   if (typeof unit !== "string") {
     throw mqlError(
       "FailedToParse",
-      `${name} requires 'unit' to be a string, found ${typeName(unit)}`,
+      `${name} requires 'unit' to be a string, found ${typeNameOfValue(unit)}`,
     );
   }
   if (!["year", "quarter", "month", ...Object.keys(unitLengths)].includes(unit)) {
@@ -94,7 +94,10 @@ export function compileDerivative(
 function riseOf(from: MaybeValue, to: MaybeValue): BsonNumber | null {
   if (isNullish(from) || isNullish(to)) return null;
   if (isNumeric(from) && isNumeric(to)) return subtract(to, from);
-  throw mqlError("TypeMismatch", `can't $subtract ${typeName(from)} from ${typeName(to)}`);
+  throw mqlError(
+    "TypeMismatch",
+    `can't $subtract ${typeNameOfValue(from)} from ${typeNameOfValue(to)}`,
+  );
 }
 
 interface PositionRule {
@@ -111,11 +114,11 @@ function positionOf(value: MaybeValue, { name, unit, codes }: PositionRule): Bso
   if (unit !== undefined) {
     if (value instanceof BsonDate) return BigInt(value.ms);
     const text = `${name} with 'unit' expects the sortBy field to be a Date, but found`;
-    throw mqlError(codes[0], `${text} ${typeName(value)}`);
+    throw mqlError(codes[0], `${text} ${typeNameOfValue(value)}`);
   }
   if (isNumeric(value)) return value;
   const text = `${name} without 'unit' expects the sortBy field to be numeric, but found`;
-  throw mqlError(codes[1], `${text} ${typeName(value)}`);
+  throw mqlError(codes[1], `${text} ${typeNameOfValue(value)}`);
 }
 
 /**
@@ -153,7 +156,7 @@ function* slide(
       if (end < last) content.add(end++);
       else content.remove(start++);
       countWork(ENTRY_WORK);
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
     }
     yield result();
   }
@@ -244,7 +247,7 @@ class Area implements SlidingState {
  * Returns the compiler of a covariance function. `missing` is Bessel's correction: 1 for a sample,
  * and 0 for a population.
  */
-export function covarianceCompiler(missing: 0 | 1) {
+export function createCovarianceCompiler(missing: 0 | 1) {
   return (argument: BsonValue, context: QueryContext, name: string): WindowFunction => {
     if (!isArray(argument) || argument.length !== 2) {
       throw mqlError("FailedToParse", `${name} takes an array of two expressions`);

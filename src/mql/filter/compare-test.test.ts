@@ -5,7 +5,7 @@ import { parseDecimal } from "../../bson/decimal-text.ts";
 import { BsonDate, BsonSymbol, toBsonDouble, maxKey, minKey, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
-import { compareTest } from "./compare-test.ts";
+import { compileComparisonTest } from "./compare-test.ts";
 import type { CompareOperator } from "./filter-node.ts";
 import { MISSING_TYPE } from "./value-test.ts";
 
@@ -31,10 +31,10 @@ const classes: readonly (readonly BsonValue[])[] = [
 
 function isMatch(operator: CompareOperator, value: BsonValue, wanted: BsonValue): boolean {
   const { bytes, type, at } = encodeValue(value);
-  return compareTest({ operator, value: wanted })(bytes, type, at);
+  return compileComparisonTest({ operator, value: wanted })(bytes, type, at);
 }
 
-test("compareTest() compares values of one class only", () => {
+test("compileComparisonTest() compares values of one class only", () => {
   for (const operator of operators) {
     for (const own of classes) {
       for (const value of own) {
@@ -62,7 +62,7 @@ test("NaN is equal to itself, and neither above nor below other numbers", () => 
 
 test("null is equal to missing, and everything is between MinKey and MaxKey", () => {
   const isMissing = (operator: CompareOperator, value: BsonValue) => {
-    return compareTest({ operator, value })(Buffer.alloc(0), MISSING_TYPE, 0);
+    return compileComparisonTest({ operator, value })(Buffer.alloc(0), MISSING_TYPE, 0);
   };
   assert.deepEqual(
     operators.filter((each) => isMissing(each, null)),

@@ -7,7 +7,7 @@ import { compareRaw } from "../../bson/compare-raw.ts";
 import { compareValues } from "../../bson/compare.ts";
 import type { StringComparator } from "../../bson/compare.ts";
 import { decimalToDouble } from "../../bson/decimal.ts";
-import { classOfType, typeClasses } from "../../bson/ordered-key.ts";
+import { typeClassOf, typeClasses } from "../../bson/ordered-key.ts";
 import { endOfValue, int32At, int64NumberAt, readValue } from "../../bson/read.ts";
 import {
   BsonDate,
@@ -53,7 +53,7 @@ export interface Comparison {
   readonly compareText?: StringComparator | undefined;
 }
 
-export function compareTest(comparison: Comparison): ValueTest {
+export function compileComparisonTest(comparison: Comparison): ValueTest {
   const { operator, value, compareText } = comparison;
   const type = bsonTypeOf(value);
   if (type === bsonTypes.null) return nullTest(operator);
@@ -212,9 +212,9 @@ function objectIdTest(operator: CompareOperator, { hex }: ObjectId): ValueTest {
  */
 function otherTest({ operator, value, compareText }: Comparison): ValueTest {
   const accepts = accepting[operator];
-  const wanted = classOfType(bsonTypeOf(value));
+  const wanted = typeClassOf(bsonTypeOf(value));
   return (bytes, type, at) => {
-    if (type === MISSING_TYPE || classOfType(type) !== wanted) return false;
+    if (type === MISSING_TYPE || typeClassOf(type) !== wanted) return false;
     const raw = { bytes, type, at, end: endOfValue(bytes, type, at) };
     if (isLargeRaw(raw)) return accepts(compareRaw(raw, value, compareText));
     const found = readValue(raw);

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { toDouble } from "../../bson/arithmetic.ts";
 import { areEqual, compareValues } from "../../bson/compare.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
-import { classOfType } from "../../bson/ordered-key.ts";
+import { typeClassOf } from "../../bson/ordered-key.ts";
 import {
   toBsonDouble,
   isArray,
@@ -12,7 +12,7 @@ import {
   isNumeric,
   maxKey,
   minKey,
-  typeName,
+  typeNameOfValue,
   bsonTypeOf,
 } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -54,7 +54,7 @@ function isOrdered(value: Value, wanted: BsonValue, holds: (order: number) => bo
       : holds(compareValues(value, wanted));
   }
   if (value === undefined) return wanted === null && holds(0);
-  if (classOfType(bsonTypeOf(value)) !== classOfType(bsonTypeOf(wanted))) return false;
+  if (typeClassOf(bsonTypeOf(value)) !== typeClassOf(bsonTypeOf(wanted))) return false;
   const isNaN = [value, wanted].filter(Number.isNaN).length;
   return isNaN === 1 ? false : holds(compareValues(value, wanted));
 }
@@ -68,7 +68,7 @@ const conditions: Readonly<Record<string, Condition>> = {
   $lt: (value, wanted) => isOrdered(value, wanted, (order) => order < 0),
   $lte: (value, wanted) => isOrdered(value, wanted, (order) => order <= 0),
   $in: (value, list) => (list as BsonArray).some((each) => areEqual(value, each)),
-  $type: (value, name) => typeName(value) === name,
+  $type: (value, name) => typeNameOfValue(value) === name,
   $mod: (value, parts) => {
     const [by, rest] = parts as readonly [number, number];
     return isNumeric(value) && Math.trunc(toDouble(value)) % by === rest;

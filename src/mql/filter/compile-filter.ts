@@ -8,21 +8,26 @@ import { bsonTypes } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import type { QueryContext } from "../query-context.ts";
-import { compareTest } from "./compare-test.ts";
+import { compileComparisonTest } from "./compare-test.ts";
 import { checkFilterShapeSizes, compileNearDistance, compileTextScore } from "./document-rank.ts";
-import { fieldsTest } from "./field-test.ts";
+import { compileFieldsTest } from "./field-test.ts";
 import type { Filter } from "./filter.ts";
 import type { FilterNode } from "./filter-node.ts";
-import { geoTest } from "./geo/geo-test.ts";
-import { isNearCondition, nearTest } from "./geo/near-distance.ts";
-import { membershipTest } from "./in-test.ts";
+import { compileGeoTest } from "./geo/geo-test.ts";
+import { isNearCondition, compileNearTest } from "./geo/near-distance.ts";
+import { compileMembershipTest } from "./in-test.ts";
 import { isTruthy, operatorError } from "./parse-conditions.ts";
 import { parseFilter } from "./parse-filter.ts";
-import { pathTest } from "./path-test.ts";
+import { compilePathTest } from "./path-test.ts";
 import type { MatchPosition } from "./path-test.ts";
-import { bitsTest, modTest, sizeTest, typeTest } from "./property-tests.ts";
-import { regexTest } from "./regex-test.ts";
-import { schemaTest } from "./schema/schema-test.ts";
+import {
+  compileBitsTest,
+  compileModTest,
+  compileSizeTest,
+  compileTypeTest,
+} from "./property-tests.ts";
+import { compileRegexTest } from "./regex-test.ts";
+import { compileSchemaTest } from "./schema/schema-test.ts";
 import { compileTextSearch } from "./text/text-search.ts";
 import {
   offsetAfterName,
@@ -121,7 +126,7 @@ class FilterCompiler {
         return { field: undefined, test: (bytes, at) => test(readDocument(bytes, at)) };
       }
       case "schema": {
-        const test = schemaTest(node.schema);
+        const test = compileSchemaTest(node.schema);
         return { field: undefined, test: (bytes, at) => test(bytes, bsonTypes.document, at) };
       }
       case "text":
@@ -138,7 +143,7 @@ class FilterCompiler {
 
   #atPath(node: LeafNode, rest: readonly string[]): ValueTest {
     const test = this.#leaf(node);
-    return pathTest(rest, {
+    return compilePathTest(rest, {
       test,
       opensArrays: !wholeArrayKinds.has(node.kind),
       place: this.#matchPosition,
@@ -150,25 +155,25 @@ class FilterCompiler {
     const { collation } = this.#context;
     switch (node.kind) {
       case "compare":
-        return compareTest({ ...node, compareText: collation?.compareText });
+        return compileComparisonTest({ ...node, compareText: collation?.compareText });
       case "in": {
-        const values = membershipTest(node.values, collation);
+        const values = compileMembershipTest(node.values, collation);
         return node.regexes.length === 0
           ? values
-          : anyOf([values, ...node.regexes.map((regex) => regexTest(regex))]);
+          : anyOf([values, ...node.regexes.map((regex) => compileRegexTest(regex))]);
       }
       case "regex":
-        return regexTest(node.regex);
+        return compileRegexTest(node.regex);
       case "exists":
         return (_bytes, type) => type !== MISSING_TYPE;
       case "type":
-        return typeTest(node.types);
+        return compileTypeTest(node.types);
       case "size":
-        return sizeTest(node.size);
+        return compileSizeTest(node.size);
       case "mod":
-        return modTest(node);
+        return compileModTest(node);
       case "bits":
-        return bitsTest(node);
+        return compileBitsTest(node);
       case "elementDocument": {
         const test = this.document(node.filter);
         return this.#elementTest((bytes, type, at) => {
@@ -178,7 +183,9 @@ class FilterCompiler {
       case "elementValue":
         return this.#elementTest(this.#value(node.filter));
       case "geo":
-        return isNearCondition(node.shape) ? nearTest(node.shape) : geoTest(node.shape);
+        return isNearCondition(node.shape)
+          ? compileNearTest(node.shape)
+          : compileGeoTest(node.shape);
     }
   }
 
@@ -264,7 +271,9 @@ function negatedValue(test: ValueTest): ValueTest {
 }
 
 function documentTest(part: Part): DocumentTest {
-  return part.field === undefined ? part.test : fieldsTest([{ name: part.field, test: part.test }]);
+  return part.field === undefined
+    ? part.test
+    : compileFieldsTest([{ name: part.field, test: part.test }]);
 }
 
 function negated({ field, test }: Part): Part {
@@ -288,7 +297,7 @@ function joined(parts: readonly Part[]): Part {
   if (others.length === 0 && fields.length === 1 && first !== undefined) {
     return { field: first.name, test: first.test };
   }
-  const inFields = fieldsTest(fields);
+  const inFields = compileFieldsTest(fields);
   if (others.length === 0) return { field: undefined, test: inFields };
   return {
     field: undefined,

@@ -7,7 +7,7 @@ import type { FilterNode } from "./filter-node.ts";
 import { checkQueryGeometries } from "./geo/check-geometry.ts";
 import { checkShapeSizes } from "./geo/check-shape-sizes.ts";
 import { indexKindsFor, isNearCondition, parseNear } from "./geo/near-distance.ts";
-import { nearestLocationFinder } from "./geo/nearest-location.ts";
+import { createNearestLocationFinder } from "./geo/nearest-location.ts";
 import { geoError } from "./geo/coordinates.ts";
 import { checkGeoIndex, checkTextPrefix } from "./search-indexes.ts";
 import { compileTextSearch } from "./text/text-search.ts";
@@ -45,7 +45,7 @@ export function compileNearDistance(
   if (searchIndexes !== undefined) {
     checkGeoIndex(searchIndexes, { path, kinds: indexKindsFor(shape) }, conjuncts);
   }
-  const nearest = nearestLocationFinder(path, parseNear(shape));
+  const nearest = createNearestLocationFinder(path, parseNear(shape));
   return (document) => nearest(document)?.distance;
 }
 

@@ -1,28 +1,31 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeDocument } from "../../bson/write.ts";
-import { compareTest } from "./compare-test.ts";
-import { fieldsTest } from "./field-test.ts";
+import { compileComparisonTest } from "./compare-test.ts";
+import { compileFieldsTest } from "./field-test.ts";
 import { MISSING_TYPE } from "./value-test.ts";
 
 const fields = Array.from({ length: 70 }, (_, at) => [`f${at}`, at] as const);
 const document = encodeDocument(new Map(fields));
 
-test("fieldsTest() finds any number of fields in one walk", () => {
+test("compileFieldsTest() finds any number of fields in one walk", () => {
   for (const count of [0, 1, 2, 30, 31, 70]) {
     const tests = fields.slice(0, count).map(([name, value]) => {
-      return { name, test: compareTest({ operator: "eq", value }) };
+      return { name, test: compileComparisonTest({ operator: "eq", value }) };
     });
-    assert.ok(fieldsTest(tests)(document, 0), `${count} fields`);
+    assert.ok(compileFieldsTest(tests)(document, 0), `${count} fields`);
     const [first] = tests;
     if (first === undefined) continue;
-    const wrong = { name: "f69", test: compareTest({ operator: "eq", value: 0 }) };
+    const wrong = { name: "f69", test: compileComparisonTest({ operator: "eq", value: 0 }) };
     const others = tests.filter(({ name }) => name !== "f69");
-    assert.ok(!fieldsTest([...others, wrong])(document, 0), `${count} fields and a wrong one`);
+    assert.ok(
+      !compileFieldsTest([...others, wrong])(document, 0),
+      `${count} fields and a wrong one`,
+    );
   }
 });
 
-test("fieldsTest() distinguishes names with a common prefix, and tests missing fields", () => {
+test("compileFieldsTest() distinguishes names with a common prefix, and tests missing fields", () => {
   const seen: string[] = [];
   const visit = (name: string) => ({
     name,
@@ -34,7 +37,7 @@ test("fieldsTest() distinguishes names with a common prefix, and tests missing f
       ["a", 2],
     ]),
   );
-  assert.ok(fieldsTest([visit("a")])(alike, 0));
-  assert.ok(fieldsTest([visit("abc"), visit("a"), visit("b")])(alike, 0));
+  assert.ok(compileFieldsTest([visit("a")])(alike, 0));
+  assert.ok(compileFieldsTest([visit("abc"), visit("a"), visit("b")])(alike, 0));
   assert.deepEqual(seen.sort(), ["a false", "a false", "abc true", "b true"]);
 });

@@ -18,7 +18,7 @@ const NO_CANDIDATES: readonly number[] = Array.from({ length: LETTER_MASK + 1 },
  * Returns a test that passes if every field passes its test. The names must be distinct. If a
  * document repeats a name, the first occurrence counts.
  */
-export function fieldsTest(fields: readonly FieldTest[]): DocumentTest {
+export function compileFieldsTest(fields: readonly FieldTest[]): DocumentTest {
   const [first, ...others] = fields;
   if (first === undefined) return () => true;
   if (others.length === 0) return oneField(first);

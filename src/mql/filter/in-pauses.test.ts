@@ -7,7 +7,7 @@ import {
   runPipelineAssertingPauses,
 } from "../../../test/support/paused-steps.ts";
 import { makeCollation } from "../make-collation.ts";
-import { computeWithPauses } from "../pauses.ts";
+import { computeYieldingIfSlow } from "../pauses.ts";
 import { compileFilter } from "./compile-filter.ts";
 
 const english = makeCollation(documentOf({ locale: "en" }));
@@ -44,7 +44,7 @@ test("a $in that is compiled inside of an interruptible call finishes", () => {
   });
   const matches = (document: Buffer) => compileFilter(filter, { now: 0 }).matches(document);
   function* steps() {
-    yield yield* computeWithPauses(matches, encodeObject({ v: 5 }));
+    yield yield* computeYieldingIfSlow(matches, encodeObject({ v: 5 }));
   }
   assert.deepEqual(runAssertingPauses(steps(), "$in", 10 * LARGE_VALUE_LENGTH), [true]);
 });

@@ -6,7 +6,7 @@ import { BsonSymbol, toBsonDouble, minKey, ObjectId } from "../../bson/types.ts"
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
 import { makeCollation } from "../make-collation.ts";
-import { membershipTest } from "./in-test.ts";
+import { compileMembershipTest } from "./in-test.ts";
 import { MISSING_TYPE } from "./value-test.ts";
 
 const numbers: readonly BsonValue[] = [1, 2n, toBsonDouble(1), 1.5, Number.NaN, 0.1, 2 ** 53];
@@ -15,10 +15,10 @@ const others: readonly BsonValue[] = ["", "a", "é", new BsonSymbol("a"), null, 
 const ids = ["ab".repeat(12), "cd".repeat(12)].map((hex) => new ObjectId(hex));
 const values = [...numbers, ...largeNumbers, ...others, ...ids, new Map([["a", "x"]])];
 
-test("membershipTest() finds the values that are equal to one of the list", () => {
+test("compileMembershipTest() finds the values that are equal to one of the list", () => {
   for (const [at, wanted] of values.entries()) {
     const list = [wanted, values[(at * 7 + 3) % values.length] as BsonValue];
-    const isFound = membershipTest(list);
+    const isFound = compileMembershipTest(list);
     for (const value of values) {
       const { bytes, type, at: start } = encodeValue(value);
       const isRight = list.some((each) => areEqual(each, value));
@@ -28,8 +28,8 @@ test("membershipTest() finds the values that are equal to one of the list", () =
   }
 });
 
-test("membershipTest() uses the collation, also for nested strings", () => {
-  const isFound = membershipTest(["A", new Map([["a", "X"]])], makeCollation(insensitive));
+test("compileMembershipTest() uses the collation, also for nested strings", () => {
+  const isFound = compileMembershipTest(["A", new Map([["a", "X"]])], makeCollation(insensitive));
   const found = ["a", "A", "b", new Map([["a", "x"]]), ["a"]].map((value) => {
     const { bytes, type, at } = encodeValue(value);
     return isFound(bytes, type, at);

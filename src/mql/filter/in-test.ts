@@ -11,9 +11,9 @@ import { bsonTypes, isNumeric, ObjectId, bsonTypeOf } from "../../bson/types.ts"
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { FOLD_PIECE_LENGTH } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
-import { compareOrSteps } from "../compare-large.ts";
+import { compareNowOrInSteps } from "../compare-large.ts";
 import { isLargeRaw, isLargeValue } from "../large-values.ts";
-import { shouldPause, lazyInSteps } from "../pauses.ts";
+import { shouldYieldToEventLoop, createInterruptibleLazy } from "../pauses.ts";
 import { sortedInSteps } from "../sorted-runs.ts";
 import type { Pausable } from "../steps.ts";
 import { toExactDouble } from "./compare-test.ts";
@@ -28,15 +28,17 @@ const VALUE_WORK = 4;
  * set for each type is built on first use, because most filters need only one set, and filters that
  * are only validated need none.
  */
-export function membershipTest(values: BsonArray, collation?: Collation): ValueTest {
-  const numbers = lazyInSteps(() => numbersOf(values));
-  const sortedTexts = lazyInSteps(() => sortedBy(values.filter(isText), collation));
-  const sortedNested = lazyInSteps(() => sortedBy(values.filter(isDocumentOrArray), collation));
-  const texts = lazyInSteps(() => {
+export function compileMembershipTest(values: BsonArray, collation?: Collation): ValueTest {
+  const numbers = createInterruptibleLazy(() => numbersOf(values));
+  const sortedTexts = createInterruptibleLazy(() => sortedBy(values.filter(isText), collation));
+  const sortedNested = createInterruptibleLazy(() =>
+    sortedBy(values.filter(isDocumentOrArray), collation),
+  );
+  const texts = createInterruptibleLazy(() => {
     return collation ? collatedTest(values, sortedTexts, collation) : textsTest(values);
   });
-  const objectIds = lazyInSteps(() => objectIdsTest(values));
-  const others = lazyInSteps(() => othersTest(values, sortedNested, collation));
+  const objectIds = createInterruptibleLazy(() => objectIdsTest(values));
+  const others = createInterruptibleLazy(() => othersTest(values, sortedNested, collation));
   const hasNumber = (number: number): boolean => numbers().has(number);
   const hasNull = values.includes(null);
   return (bytes, type, at) => {
@@ -56,7 +58,7 @@ export function membershipTest(values: BsonArray, collation?: Collation): ValueT
 type Sorted = () => BsonArray;
 
 function sortedBy(values: BsonArray, collation: Collation | undefined): Pausable<BsonArray> {
-  return sortedInSteps(values, (a, b) => compareOrSteps(a, b, collation?.compareText));
+  return sortedInSteps(values, (a, b) => compareNowOrInSteps(a, b, collation?.compareText));
 }
 
 /** Collects the keys of the values, skipping values for which `keyOf` returns undefined. */
@@ -70,7 +72,7 @@ function* setOf<T>(
     if (key !== undefined) keys.add(key);
     if (typeof key === "string") countWorkForBytes(key.length);
     countWork(VALUE_WORK);
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
   return keys;
 }

@@ -5,7 +5,7 @@ import {
   bsonTypes,
   isArray,
   isNumeric,
-  nameOfType,
+  typeNameOfCode,
   bsonTypeByName,
 } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -43,7 +43,7 @@ function typesOf(value: BsonValue): readonly number[] {
   }
   const number = Number(isWholeNumber(value) ? truncateToInt64(value) : -2);
   const type = number === -1 ? bsonTypes.minKey : number;
-  if (number !== bsonTypes.minKey && nameOfType(type) !== "unknown") return [type];
+  if (number !== bsonTypes.minKey && typeNameOfCode(type) !== "unknown") return [type];
   const instead = number === 0 ? ". Instead use {$exists:false}." : "";
   throw argumentError(
     "$type",

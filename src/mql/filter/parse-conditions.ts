@@ -66,7 +66,11 @@ function unknownOperator(operator: string): string {
   return `unknown operator: ${operator}`;
 }
 
-export function compareNode(path: string, operator: CompareOperator, value: BsonValue): FilterNode {
+export function createComparisonNode(
+  path: string,
+  operator: CompareOperator,
+  value: BsonValue,
+): FilterNode {
   if (value === undefinedValue) throw operatorError(`$${operator}`, "cannot compare to undefined");
   return { kind: "compare", path, operator, value };
 }
@@ -83,7 +87,7 @@ function range(operator: CompareOperator): ParseCondition {
         `Can't have RegEx as arg to predicate over field '${path}'.`,
       );
     }
-    return compareNode(path, operator, value);
+    return createComparisonNode(path, operator, value);
   };
 }
 
@@ -102,7 +106,7 @@ function bits(operator: Extract<FilterNode, { kind: "bits" }>["operator"]): Pars
 }
 
 const conditions: ReadonlyMap<string, ParseCondition> = new Map<string, ParseCondition>([
-  ["$eq", ({ path, value }) => compareNode(path, "eq", value)],
+  ["$eq", ({ path, value }) => createComparisonNode(path, "eq", value)],
   ["$gt", range("gt")],
   ["$gte", range("gte")],
   ["$lt", range("lt")],
@@ -137,7 +141,7 @@ const conditions: ReadonlyMap<string, ParseCondition> = new Map<string, ParseCon
 
 function notEqual({ path, value }: Condition): FilterNode {
   if (value instanceof BsonRegex) throw operatorError("$ne", "Can't have regex as arg to $ne.");
-  return { kind: "not", filter: compareNode(path, "eq", value) };
+  return { kind: "not", filter: createComparisonNode(path, "eq", value) };
 }
 
 function parseIn({ path, operator, value }: Condition): FilterNode {
@@ -250,7 +254,7 @@ function all({ path, value, parseElement }: Condition): FilterNode {
     // here, and Parse Server relies on that.
     const [first = ""] = isDocument(each) ? each.keys() : [];
     if (conditions.has(first)) throw operatorError("$all", "no $ expressions in $all");
-    return compareNode(path, "eq", each);
+    return createComparisonNode(path, "eq", each);
   });
   return { kind: "and", filters };
 }

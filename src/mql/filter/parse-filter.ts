@@ -7,7 +7,12 @@ import { BsonRegex, Code, isArray, isDocument, isNumeric } from "../../bson/type
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import type { FilterNode } from "./filter-node.ts";
-import { compareNode, conjunction, parseConditions, operatorError } from "./parse-conditions.ts";
+import {
+  createComparisonNode,
+  conjunction,
+  parseConditions,
+  operatorError,
+} from "./parse-conditions.ts";
 
 /** The position of a filter. Some operators are allowed only on the top-level document. */
 export interface FilterPosition {
@@ -29,7 +34,7 @@ export function parseFilter(
 
 function parseField(path: string, value: BsonValue): FilterNode {
   if (value instanceof BsonRegex) return { kind: "regex", path, regex: value };
-  if (!isOperatorDocument(value)) return compareNode(path, "eq", value);
+  if (!isOperatorDocument(value)) return createComparisonNode(path, "eq", value);
   return conjunction(parseConditions(path, value, parseElement));
 }
 
@@ -82,7 +87,7 @@ function parseOperator(name: string, value: BsonValue, place: FilterPosition): F
       if (typeof value === "string") return { kind: "script", script: value };
       throw operatorError(name, "$where got bad type");
     default:
-      if (references.has(name) && !place.isTop) return compareNode(name, "eq", value);
+      if (references.has(name) && !place.isTop) return createComparisonNode(name, "eq", value);
       throw operatorError(
         name,
         `unknown top level operator: ${name}. If you have a field name that starts with a '$' ` +

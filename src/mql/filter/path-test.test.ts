@@ -3,15 +3,15 @@ import { test } from "node:test";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import { encodeDocument, encodeValue } from "../../bson/write.ts";
-import { fieldsTest } from "./field-test.ts";
-import { pathTest } from "./path-test.ts";
+import { compileFieldsTest } from "./field-test.ts";
+import { compilePathTest } from "./path-test.ts";
 import { MISSING_TYPE, valueAt } from "./value-test.ts";
 
 /** Returns every value that a condition on the path is tested against. */
 function tried(path: string, text: string, opensArrays = true): string {
   const values: string[] = [];
   const [name = "", ...rest] = path.split(".");
-  const visit = pathTest(rest, {
+  const visit = compilePathTest(rest, {
     test: (bytes, type, at) => {
       const value = type === bsonTypes.document ? {} : valueAt(bytes, type, at);
       values.push(type === MISSING_TYPE ? "missing" : JSON.stringify(value));
@@ -20,7 +20,7 @@ function tried(path: string, text: string, opensArrays = true): string {
     opensArrays,
     place: { position: -1 },
   });
-  fieldsTest([{ name, test: visit }])(encodeDocument(parseExtendedDocument(text)), 0);
+  compileFieldsTest([{ name, test: visit }])(encodeDocument(parseExtendedDocument(text)), 0);
   return values.join(" ");
 }
 
@@ -40,16 +40,16 @@ const cases: readonly (readonly [path: string, document: string, values: string]
   ["a.01", '{"a": [1, 2]}', ""],
 ];
 
-test("pathTest() tries the values that MongoDB tries", () => {
+test("compilePathTest() tries the values that MongoDB tries", () => {
   for (const [path, document, values] of cases) {
     assert.equal(tried(path, document), values, `${path} in ${document}`);
   }
   assert.equal(tried("a", '{"a": [1, 2]}', false), "[1,2]");
 });
 
-test("pathTest() takes paths of any length", () => {
+test("compilePathTest() takes paths of any length", () => {
   const names = Array.from({ length: 10_000 }, (_, at) => String(at % 3));
   const end = { test: () => true, opensArrays: true, place: { position: -1 } };
   const { bytes, type, at } = encodeValue([[[1]]]);
-  assert.equal(pathTest(names, end)(bytes, type, at), false);
+  assert.equal(compilePathTest(names, end)(bytes, type, at), false);
 });

@@ -10,7 +10,7 @@
  */
 import { endOfValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
-import { fieldsTest } from "./field-test.ts";
+import { compileFieldsTest } from "./field-test.ts";
 import { offsetAfterName, MISSING_TYPE } from "./value-test.ts";
 import type { DocumentTest, ValueTest } from "./value-test.ts";
 
@@ -43,13 +43,13 @@ interface RemainingPathTests {
  * Returns the test for the value of a path's first component. `rest` holds the remaining
  * components.
  */
-export function pathTest(rest: readonly string[], end: LeafCondition): ValueTest {
+export function compilePathTest(rest: readonly string[], end: LeafCondition): ValueTest {
   // The tests are built from the last component backwards, so that each is compiled only once, even
   // in long paths.
   let below: RemainingPathTests = { inDocument: undefined, inArray: () => false };
   let test = end.opensArrays ? elementsTest(end) : end.test;
   for (const name of rest.toReversed()) {
-    const inDocument = fieldsTest([{ name, test }]);
+    const inDocument = compileFieldsTest([{ name, test }]);
     below = { inDocument, inArray: arrayTest(name, { inDocument, below, end }) };
     test = nestedTest(below, end.test);
   }

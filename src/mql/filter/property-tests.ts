@@ -10,14 +10,14 @@ import { offsetAfterName, MISSING_TYPE, valueAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 import { isWholeNumber, truncateToInt64 } from "../whole-number.ts";
 
-export function typeTest(types: ReadonlySet<number>): ValueTest {
+export function compileTypeTest(types: ReadonlySet<number>): ValueTest {
   const isWanted = new Uint8Array(256);
   for (const type of types) isWanted[type] = 1;
   isWanted[MISSING_TYPE] = 0;
   return (_bytes, type) => isWanted[type] === 1;
 }
 
-export function sizeTest(size: number): ValueTest {
+export function compileSizeTest(size: number): ValueTest {
   return (bytes, type, at) => {
     if (type !== bsonTypes.array) return false;
     let next = at + 4;
@@ -32,7 +32,13 @@ export function sizeTest(size: number): ValueTest {
 }
 
 /** Implements $mod. The value is truncated first, and the remainder has the sign of the value. */
-export function modTest({ by, rest }: { readonly by: bigint; readonly rest: bigint }): ValueTest {
+export function compileModTest({
+  by,
+  rest,
+}: {
+  readonly by: bigint;
+  readonly rest: bigint;
+}): ValueTest {
   const smallBy = Number(by);
   const smallRest = Number(rest);
   const isSmall = Number.isSafeInteger(smallBy) && Number.isSafeInteger(smallRest);
@@ -49,7 +55,7 @@ type BitsNode = Extract<FilterNode, { kind: "bits" }>;
  * Implements the $bits operators for 64-bit integers and binary data. Position 0 is the least
  * significant bit.
  */
-export function bitsTest({
+export function compileBitsTest({
   operator,
   positions,
 }: Pick<BitsNode, "operator" | "positions">): ValueTest {

@@ -15,7 +15,7 @@ import type { ValueTest } from "./value-test.ts";
  * Returns a test that matches strings by the pattern. A stored regular expression matches if it is
  * identical to `regex`.
  */
-export function regexTest(regex: BsonRegex): ValueTest {
+export function compileRegexTest(regex: BsonRegex): ValueTest {
   const text = textTest(regex);
   return (bytes, type, at) => {
     if (isStringType(type)) return text(bytes, type, at);

@@ -9,7 +9,7 @@ export type AddTime = (date: BsonDate, amount: BsonValue) => BsonDate;
  * Returns a function that adds an amount of `unit` to a date. That function throws if the unit is
  * unknown.
  */
-export function timeAdder(unit: string, context: QueryContext): AddTime {
+export function createTimeAdder(unit: string, context: QueryContext): AddTime {
   const argument = new Map<string, BsonValue>([
     ["startDate", "$date"],
     ["unit", unit],

@@ -19,7 +19,7 @@ const fieldPreservingStages = [
   ..."$addFields $limit $match $project $set $skip $unset $unwind".split(" "),
 ];
 
-export function withCarriedScore(specs: Specs): Specs {
+export function withMetadataInTempField(specs: Specs): Specs {
   return metadataNames(specs[0]).reduce(withCarried, specs);
 }
 

@@ -1,5 +1,5 @@
 /** Validates the collection names in stage arguments. */
-import { isDocument, typeName } from "../../bson/types.ts";
+import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import type { CollectionName } from "./pipeline.ts";
@@ -7,7 +7,7 @@ import type { CollectionName } from "./pipeline.ts";
 const NAMESPACE_BYTES_MAX = 255;
 
 /** Throws InvalidNamespace for a name that no collection can have. */
-export function checkCollection(
+export function checkStageCollectionName(
   { database = "", collection }: CollectionName,
   stage: string,
 ): void {
@@ -31,7 +31,7 @@ export function parseNamespaceDocument(value: BsonValue, field: string): Partial
       throw mqlError(40415, `BSON field '${field}.${name}' is an unknown field.`);
     }
     if (typeof each !== "string") {
-      const text = `BSON field '${field}.${name}' is the wrong type '${typeName(each)}'`;
+      const text = `BSON field '${field}.${name}' is the wrong type '${typeNameOfValue(each)}'`;
       throw mqlError("TypeMismatch", `${text}, expected type 'string'`);
     }
     result = { ...result, [name === "db" ? "database" : "collection"]: each };

@@ -6,7 +6,7 @@ import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Steps } from "../steps.ts";
-import { withCarriedScore } from "./carried-score.ts";
+import { withMetadataInTempField } from "./carried-score.ts";
 import { extractLeadingStages } from "./documents-start.ts";
 import { setUpMetadata } from "./metadata.ts";
 import { moveMatchesEarlier } from "./move-matches.ts";
@@ -63,7 +63,7 @@ function compileAt(given: BsonArray, query: QueryContext, { place, depth }: Posi
     const text = `Maximum number of nested sub-pipelines exceeded. Limit is ${DEPTH_MAX}`;
     throw mqlError("MaxSubPipelineDepthExceeded", text);
   }
-  const specs = withCarriedScore(parseStages(given, place));
+  const specs = withMetadataInTempField(parseStages(given, place));
   const metadata = setUpMetadata(specs, query);
   const context: StageContext = {
     ...(metadata?.context ?? query),

@@ -6,7 +6,7 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { andFilters } from "./move-matches.ts";
 import type { StageSpec } from "./parse-stages.ts";
 import type { PipelineStart } from "./pipeline.ts";
-import { limitArgument, skipArgument } from "./stages/limit.ts";
+import { parseLimitArgument, parseSkipArgument } from "./stages/limit.ts";
 
 type DocumentsStart = Extract<PipelineStart, { readonly kind: "documents" }>;
 
@@ -27,10 +27,10 @@ export function extractLeadingStages(stages: readonly StageSpec[]): LeadingStage
     if (name === "$match" && sort === undefined && isWhole) {
       filters.push(argument as BsonDocument);
     } else if (name === "$sort" && sort === undefined && isWhole) sort = argument as BsonDocument;
-    else if (name === "$limit") limit = Math.min(limit, limitArgument(argument));
-    else if (name === "$skip" && skipArgument(argument) < limit) {
-      skip += skipArgument(argument);
-      limit -= skipArgument(argument);
+    else if (name === "$limit") limit = Math.min(limit, parseLimitArgument(argument));
+    else if (name === "$skip" && parseSkipArgument(argument) < limit) {
+      skip += parseSkipArgument(argument);
+      limit -= parseSkipArgument(argument);
     } else break;
     count++;
   }

@@ -1,8 +1,8 @@
 /** The loop shared by stages that turn each input document into one output document. */
 import type { MqlDocument } from "../mql-document.ts";
-import { tryWithoutPausing, computeInSlices, unfinished } from "../pauses.ts";
+import { tryWithoutYielding, computeInSlices, unfinished } from "../pauses.ts";
 import type { Steps } from "../steps.ts";
-import { shouldPauseAfter } from "./stage.ts";
+import { shouldYieldAfterDocument } from "./stage.ts";
 
 /**
  * Maps documents while yielding to the event loop. `change` may be interrupted and called again;
@@ -13,9 +13,9 @@ export function* mapDocuments<D extends MqlDocument, R>(
   change: (document: D) => R,
 ): Steps<R> {
   for (const document of documents) {
-    if (document === undefined || shouldPauseAfter(document)) yield undefined;
+    if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
     if (document === undefined) continue;
-    const result = tryWithoutPausing(change, document);
+    const result = tryWithoutYielding(change, document);
     yield result === unfinished ? yield* computeInSlices(change, document) : result;
   }
 }

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-json.ts";
 import { checkDocument, readDocument } from "../../bson/read.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { fieldPicker } from "./field-picker.ts";
+import { createFieldPicker } from "./field-picker.ts";
 
-test("fieldPicker() copies fields in the order of the document", () => {
+test("createFieldPicker() copies fields in the order of the document", () => {
   const bytes = encodeDocument(parseExtendedDocument(`{"a":1,"b":{"c":2},"ab":"x","é":[1]}`));
   const cases = [
     [["é", "a"], `{"a":1,"é":[1]}`],
@@ -13,7 +13,7 @@ test("fieldPicker() copies fields in the order of the document", () => {
     [["none"], `{}`],
   ] as const;
   for (const [names, expected] of cases) {
-    const picked = fieldPicker(names)(bytes);
+    const picked = createFieldPicker(names)(bytes);
     assert.equal(checkDocument(picked), picked.length);
     assert.equal(printExtendedValue(readDocument(picked)), expected);
   }

@@ -7,7 +7,7 @@ import { ElementCursor } from "../../bson/read.ts";
 /** With more names than this, a linear search is slower than a set lookup. */
 export const PICKED_FIELDS_MAX = 12;
 
-export function fieldPicker(names: Iterable<string>): (bytes: Buffer) => Buffer {
+export function createFieldPicker(names: Iterable<string>): (bytes: Buffer) => Buffer {
   const keys = [...names].map((name) => Buffer.from(name, "utf8"));
   /** The start and end offsets of the fields found in the current document. */
   const ranges: number[] = new Array(2 * keys.length).fill(0);

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { Double } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { FieldSlots } from "./field-slots.ts";
+import { TopLevelFieldReader } from "./field-slots.ts";
 
-test("FieldSlots returns the fields of the most recent document", () => {
-  const slots = new FieldSlots(["b", "none", "a"]);
+test("TopLevelFieldReader returns the fields of the most recent document", () => {
+  const slots = new TopLevelFieldReader(["b", "none", "a"]);
   const first = parseExtendedDocument(`{"a":1,"ab":2,"b":"x"}`);
   const second = parseExtendedDocument(`{"a":5.0,"c":{"b":1}}`);
   const cases = [

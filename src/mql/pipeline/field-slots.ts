@@ -12,7 +12,7 @@ const MISSING = 0;
  * One instance is reused for all documents. It returns the fields of the document last passed to
  * load().
  */
-export class FieldSlots {
+export class TopLevelFieldReader {
   readonly #names: readonly string[];
   readonly #keys: readonly Buffer[];
   readonly #types: number[];

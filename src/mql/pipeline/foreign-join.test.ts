@@ -7,7 +7,7 @@ import { toEncoded, topLevelValue } from "../mql-document.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
 import type { Pausable } from "../steps.ts";
 import { joinBatch } from "./foreign-join.ts";
-import { joinFilter, joinValues } from "./join-values.ts";
+import { buildJoinFilter, joinValuesAt } from "./join-values.ts";
 import { filterDocuments } from "./stages/match.ts";
 
 const documents =
@@ -34,7 +34,7 @@ test("joinBatch() finds the same matches as one query per document", () => {
       const all = resultOf(joinBatch(documents, rule, search)) ?? [];
       documents.forEach((document, at) => {
         const filter = compileFilterNode(
-          joinFilter(foreign.join("."), joinValues(document, local)),
+          buildJoinFilter(foreign.join("."), joinValuesAt(document, local)),
           testContext,
         );
         const wanted = documents.filter((each) => filter.matches(toEncoded(each)));

@@ -15,15 +15,20 @@ import type { Filter } from "../filter/filter.ts";
 import { isLargeRaw, isLargeValue, LARGE_VALUE_BYTES } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { toEncoded, isDecoded } from "../mql-document.ts";
-import { tryWithoutPausing, shouldPause, computeInSlices, unfinished } from "../pauses.ts";
+import {
+  tryWithoutYielding,
+  shouldYieldToEventLoop,
+  computeInSlices,
+  unfinished,
+} from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { MemoryReservation } from "../memory-reservation.ts";
 import type { Steps, Pausable } from "../steps.ts";
 import type { FieldPath } from "./field-path.ts";
 import { groupKey, groupKeyIfSmall, groupKeyInSteps, isSlowToCompare } from "./group-key.ts";
 import { estimateDocumentMemory } from "./stage-memory.ts";
-import { isArrayIndex, joinFilter, joinValues, joinValuesInSteps } from "./join-values.ts";
-import { shouldPauseAfter } from "./stage.ts";
+import { isArrayIndex, buildJoinFilter, joinValuesAt, joinValuesInSteps } from "./join-values.ts";
+import { shouldYieldAfterDocument } from "./stage.ts";
 
 /**
  * The maximum number of values in one query. It is limited because query planning cannot yield to
@@ -38,7 +43,7 @@ const KEY_WORK = 8;
 const TEST_WORK = 4;
 
 /** Returns the foreign documents that match a filter. */
-export type FindForeign = (filter: FilterNode) => Steps<MqlDocument>;
+export type FindForeignDocuments = (filter: FilterNode) => Steps<MqlDocument>;
 
 export interface JoinRule {
   readonly local: FieldPath;
@@ -47,7 +52,7 @@ export interface JoinRule {
 }
 
 export interface JoinSearch {
-  readonly find: FindForeign;
+  readonly find: FindForeignDocuments;
   readonly bytesMax: number;
   readonly part?: MemoryReservation | undefined;
 }
@@ -67,18 +72,18 @@ export function* joinBatch(
     const isLarge = !isDecoded(document) && document.length > LARGE_VALUE_BYTES;
     const values = isLarge
       ? yield* joinValuesInSteps(document, rule.local)
-      : joinValues(document, rule.local);
+      : joinValuesAt(document, rule.local);
     if (sought.count + values.length > VALUES_MAX) {
       return documents.length > 1 ? undefined : yield* joinInParts(values, rule, search);
     }
     const isLong = values.length === 1 ? isSlowToCompare(values[0] ?? null) : isLargeValue(values);
     sought.add(values, at, isLong ? yield* keysOf(values, rule.context) : undefined);
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
   const results: MqlDocument[][] = documents.map(() => []);
   let held = 0;
   for (const found of find(sought.filter)) {
-    if (found === undefined || shouldPauseAfter(found)) yield undefined;
+    if (found === undefined || shouldYieldAfterDocument(found)) yield undefined;
     if (found === undefined) continue;
     const places = sought.matchingIndexesFromBytes(found) ?? (yield* sought.matchingIndexes(found));
     for (const at of places) results[at]?.push(found);
@@ -105,8 +110,8 @@ function* joinInParts(
   const results: MqlDocument[] = [];
   let held = 0;
   for (const [at, own] of parts.entries()) {
-    for (const found of find(joinFilter(rule.foreign.join("."), own))) {
-      if (found === undefined || shouldPauseAfter(found)) yield undefined;
+    for (const found of find(buildJoinFilter(rule.foreign.join("."), own))) {
+      if (found === undefined || shouldYieldAfterDocument(found)) yield undefined;
       // Several queries may return the same document. Only the first of them keeps it.
       if (found === undefined || Math.min(...(yield* sought.matchingIndexes(found))) !== at)
         continue;
@@ -124,7 +129,7 @@ function* keysOf(values: readonly BsonValue[], { collation }: QueryContext): Pau
   for (const value of values) {
     keys.push(groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation)));
     countWork(KEY_WORK);
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
   return keys;
 }
@@ -170,7 +175,7 @@ class JoinValueIndex {
   }
 
   get filter(): FilterNode {
-    return joinFilter(this.#path, this.#values);
+    return buildJoinFilter(this.#path, this.#values);
   }
 
   /**
@@ -182,7 +187,7 @@ class JoinValueIndex {
     countWork(VALUE_WORK * (1 + own.length));
     if (own.every((each) => each === null)) {
       if (this.#withNull.push(at) > 1) return;
-      this.#nullFilter = compileFilterNode(joinFilter(this.#path, []), context);
+      this.#nullFilter = compileFilterNode(buildJoinFilter(this.#path, []), context);
       this.#values.push(null);
     } else if (this.#isPlain && own.every((each) => each !== null && !isArray(each))) {
       for (let each = 0; each < own.length; each++) {
@@ -193,7 +198,10 @@ class JoinValueIndex {
         if (places?.at(-1) !== at) pushToMapList(this.#byKey, key, at);
       }
     } else {
-      this.#tests.push({ at, filter: compileFilterNode(joinFilter(this.#path, own), context) });
+      this.#tests.push({
+        at,
+        filter: compileFilterNode(buildJoinFilter(this.#path, own), context),
+      });
       for (const value of own) this.#values.push(value);
     }
   }
@@ -209,16 +217,16 @@ class JoinValueIndex {
       const key = groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation));
       for (const at of this.#byKey.get(key) ?? noIndexes) equal.add(at);
       countWork(KEY_WORK);
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
     }
     if (this.#tests.length === 0) return this.#withNulls(found, [...equal]);
     const bytes = toEncoded(found);
     for (const { at, filter } of this.#tests) {
-      const result = tryWithoutPausing(filter.matches, bytes);
+      const result = tryWithoutYielding(filter.matches, bytes);
       if (result === unfinished ? yield* computeInSlices(filter.matches, bytes) : result)
         equal.add(at);
       countWork(TEST_WORK);
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
     }
     return this.#withNulls(bytes, [...equal]);
   }

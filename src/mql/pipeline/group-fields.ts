@@ -11,9 +11,9 @@ import { LARGE_VALUE_BYTES } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { isDecoded } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
-import { shouldPause } from "../pauses.ts";
+import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
-import { FieldSlots } from "./field-slots.ts";
+import { TopLevelFieldReader } from "./field-slots.ts";
 import { isSlowToCompare } from "./group-key.ts";
 import type { StageContext } from "./stage.ts";
 import { unionOfFields, variablesOf } from "./stage.ts";
@@ -24,7 +24,7 @@ interface GroupField {
   readonly rule: CompiledAccumulator;
   /** Whether the accumulator uses constant memory. */
   readonly isSmall: boolean;
-  /** The input's field index in `FieldSlots`, if the input is a plain top-level field. */
+  /** The input's field index in `TopLevelFieldReader`, if the input is a plain top-level field. */
   readonly slot: number | undefined;
 }
 
@@ -32,7 +32,7 @@ interface GroupField {
 export type GroupAccumulators = ValueAccumulator[];
 
 export interface AccumulatorInputs {
-  readonly slots: FieldSlots;
+  readonly slots: TopLevelFieldReader;
   /**
    * The group's accumulators, or undefined if the group is not known yet, in which case all inputs
    * are evaluated.
@@ -52,7 +52,7 @@ export class GroupFields {
   readonly #slotNames: string[];
   readonly #variables: Variables;
 
-  /** If `keyField` is given, it gets field index 0 in `FieldSlots`. */
+  /** If `keyField` is given, it gets field index 0 in `TopLevelFieldReader`. */
   constructor(spec: BsonDocument, context: StageContext, keyField?: string) {
     this.#slotNames = keyField === undefined ? [] : [keyField];
     this.#variables = variablesOf(context);
@@ -76,8 +76,8 @@ export class GroupFields {
   }
 
   /** Creates the reader of top-level input fields for one run of the stage. */
-  slots(): FieldSlots {
-    return new FieldSlots(this.#slotNames);
+  slots(): TopLevelFieldReader {
+    return new TopLevelFieldReader(this.#slotNames);
   }
 
   /**
@@ -140,7 +140,7 @@ export class GroupFields {
       if (isLarge && accumulator.addInSteps) yield* accumulator.addInSteps(input);
       else accumulator.add(input);
       more += accumulator.heldBytes - before;
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
     }
     return more;
   }

@@ -1,13 +1,18 @@
 /** Keys that are the same for all values that are equal, under the collation if there is one. */
 import { countWork } from "../../base/work-meter.ts";
-import { fieldKey, missingValueKey, nestedKey, orderedKey } from "../../bson/ordered-key.ts";
+import {
+  orderedKeyOfField,
+  missingValueKey,
+  orderedKeyOfContainer,
+  orderedKey,
+} from "../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { checkCombiningMarks } from "../collation-limits.ts";
 import { FOLD_PIECE_LENGTH } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
 import { runInterruptibly, isLargeValue } from "../large-values.ts";
-import { shouldPause } from "../pauses.ts";
+import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
 
 /**
@@ -55,12 +60,12 @@ export function* groupKeyInSteps(value: BsonValue, collation?: Collation): Pausa
   const parts: string[] = [];
   for (const [name, each] of value.entries()) {
     const key = groupKeyIfSmall(each, collation) ?? (yield* groupKeyInSteps(each, collation));
-    parts.push(typeof name === "string" ? fieldKey(name, key) : key);
+    parts.push(typeof name === "string" ? orderedKeyOfField(name, key) : key);
     if (parts.length === JOINED_PARTS) joined.push(parts.splice(0).join(""));
     countWork(PART_WORK + (key.length >> 6));
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
-  return nestedKey(value, joined.concat(parts));
+  return orderedKeyOfContainer(value, joined.concat(parts));
 }
 
 /** Returns a copy of the value with every string folded by the collation. */

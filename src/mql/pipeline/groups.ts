@@ -14,7 +14,12 @@ import type { ValueAccumulator } from "../expression/value-accumulators.ts";
 import { LargeMap } from "../large-map.ts";
 import { decodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { tryWithoutPausing, shouldPause, computeInSlices, unfinished } from "../pauses.ts";
+import {
+  tryWithoutYielding,
+  shouldYieldToEventLoop,
+  computeInSlices,
+  unfinished,
+} from "../pauses.ts";
 import type { SpillSettings } from "../query-context.ts";
 import { ExternalSort } from "../spill/external-sort.ts";
 import { byteKeyOrder } from "../spill/key-order.ts";
@@ -25,7 +30,7 @@ import { GroupFields } from "./group-fields.ts";
 import type { GroupAccumulators, AccumulatorInputs } from "./group-fields.ts";
 import { interruptibleGroupKey, isSlowToCompare } from "./group-key.ts";
 import { StageMemoryTracker, spillSettingsOf } from "./stage-memory.ts";
-import { shouldPauseAfter, variablesOf } from "./stage.ts";
+import { shouldYieldAfterDocument, variablesOf } from "./stage.ts";
 import type { StageContext } from "./stage.ts";
 
 export interface GroupPlan {
@@ -70,9 +75,9 @@ export function* groupDocuments(
   const { read } = groups;
   try {
     for (const document of documents) {
-      if (document === undefined || shouldPauseAfter(document)) yield undefined;
+      if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
       if (document === undefined) continue;
-      if (tryWithoutPausing(read, document) === unfinished) yield* computeInSlices(read, document);
+      if (tryWithoutYielding(read, document) === unfinished) yield* computeInSlices(read, document);
       const rest = groups.add();
       if (rest !== undefined) yield* rest;
     }
@@ -194,12 +199,12 @@ class Groups {
         const part = values.slice(at, at + RECORD_VALUES);
         const record = new Map<string, BsonValue>().set("field", field).set("values", part);
         if (sort.add(group.key, record)) yield* sort.flush();
-        if (shouldPauseAfter(record)) yield undefined;
+        if (shouldYieldAfterDocument(record)) yield undefined;
       }
     }
     this.#held.add(bytesIn(group.values) - before);
     countWork(VALUE_WORK);
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
 
   *results(): Steps<MqlDocument> {
@@ -209,7 +214,7 @@ class Groups {
       else {
         const result = this.#resultOf(group);
         yield result;
-        if (shouldPauseAfter(result)) yield undefined;
+        if (shouldYieldAfterDocument(result)) yield undefined;
       }
     }
     if (sort !== undefined) yield* this.#sortedResults(sort);
@@ -250,7 +255,7 @@ class Groups {
       if (accumulator.addInSteps && isSlowToCompare(value)) yield* accumulator.addInSteps(value);
       else accumulator.add(value);
       countWork(VALUE_WORK);
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
     }
     return accumulator.heldBytes - before;
   }

@@ -4,7 +4,7 @@ import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import { toDecoded } from "../mql-document.ts";
-import { resultsWithoutPauses } from "../steps.ts";
+import { skipYieldPoints } from "../steps.ts";
 import { pipelineSourcesOf, testContext } from "../../../test/support/pipeline-cases.ts";
 import { compilePipeline } from "./compile-pipeline.ts";
 import { InnerPipeline } from "./inner-pipeline.ts";
@@ -24,9 +24,7 @@ test("InnerPipeline pushes down the indexable filter and evaluates the rest itse
     },
   };
   const pipeline = inner(`[{"$match":{"a":1}},{"$sort":{"b":1}},{"$skip":1},{"$limit":1}]`);
-  const found = [...resultsWithoutPauses(pipeline.runFrom({ collection: "c" }, sources))].map(
-    toDecoded,
-  );
+  const found = [...skipYieldPoints(pipeline.runFrom({ collection: "c" }, sources))].map(toDecoded);
   assert.deepEqual(found, [
     new Map([
       ["a", 1],

@@ -13,16 +13,16 @@ import type { FieldPath } from "./field-path.ts";
  * Returns all values at a path, traversing arrays. An array at the end contributes its elements,
  * and missing values are skipped.
  */
-export function joinValues(document: MqlDocument, [top = "", ...rest]: FieldPath): BsonValue[] {
+export function joinValuesAt(document: MqlDocument, [top = "", ...rest]: FieldPath): BsonValue[] {
   const values: BsonValue[] = [];
   collect(topLevelValue(document, top), rest, values);
   return values;
 }
 
-/** Works like joinValues(), but decodes a large field while yielding to the event loop. */
+/** Works like joinValuesAt(), but decodes a large field while yielding to the event loop. */
 export function* joinValuesInSteps(document: MqlDocument, path: FieldPath): Pausable<BsonValue[]> {
   if (isDecoded(document) || document.length <= LARGE_VALUE_BYTES)
-    return joinValues(document, path);
+    return joinValuesAt(document, path);
   const [top = "", ...rest] = path;
   const found = findElement(document, 0, Buffer.from(top, "utf8"));
   const values: BsonValue[] = [];
@@ -55,7 +55,7 @@ export function isArrayIndex(name: string): boolean {
 }
 
 /** Returns a filter that matches any of `values` at `path`. An empty list matches null. */
-export function joinFilter(path: string, values: readonly BsonValue[]): FilterNode {
+export function buildJoinFilter(path: string, values: readonly BsonValue[]): FilterNode {
   if (values.length > 1) return { kind: "in", path, values, regexes: [] };
   return { kind: "compare", path, operator: "eq", value: values[0] ?? null };
 }

@@ -7,8 +7,8 @@ import { compileExpression } from "../expression/compile-expression.ts";
 import type { Expression } from "../expression/expression.ts";
 import { checkNewVariable } from "../expression/references.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { computeWithPauses } from "../pauses.ts";
-import { innerContext } from "../query-context.ts";
+import { computeYieldingIfSlow } from "../pauses.ts";
+import { subPipelineContext } from "../query-context.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Pausable } from "../steps.ts";
 import { unionOfFields, variablesOf } from "./stage.ts";
@@ -35,13 +35,13 @@ export class LetVariables {
     this.#values = new Map(outer.variables);
     for (const name of spec.keys()) this.#values.delete(name);
     const laterVariables = new Set([...(outer.laterVariables ?? []), ...spec.keys()]);
-    this.context = { ...innerContext(outer, from), variables: this.#values, laterVariables };
+    this.context = { ...subPipelineContext(outer, from), variables: this.#values, laterVariables };
   }
 
   /** Sets the values for a document of the outer pipeline. */
   *set(document: MqlDocument): Pausable<void> {
     const outer = variablesOf(this.#outer);
-    const values = yield* computeWithPauses(this.#evaluate, document);
+    const values = yield* computeYieldingIfSlow(this.#evaluate, document);
     this.#values.clear();
     for (const [name, value] of outer) if (value !== undefined) this.#values.set(name, value);
     for (const [at, [name]] of this.#expressions.entries()) {

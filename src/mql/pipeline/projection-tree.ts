@@ -26,7 +26,7 @@ import {
 } from "../large-values.ts";
 import { topLevelValue, isDecoded } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { fieldPicker, PICKED_FIELDS_MAX } from "./field-picker.ts";
+import { createFieldPicker, PICKED_FIELDS_MAX } from "./field-picker.ts";
 import { unionOfFields } from "./stage.ts";
 
 export type ProjectionKind = "inclusion" | "exclusion" | "addition";
@@ -77,7 +77,7 @@ export function createProjector(
   const isComputing = computes(node);
   const names = new Set([...node.listed, ...node.children.keys()]);
   const isPicking = kind === "inclusion" && !isComputing && node.children.size === 0;
-  const pick = isPicking && names.size <= PICKED_FIELDS_MAX ? fieldPicker(names) : undefined;
+  const pick = isPicking && names.size <= PICKED_FIELDS_MAX ? createFieldPicker(names) : undefined;
   return (document) => {
     if (pick !== undefined && !isDecoded(document)) return pick(document);
     const apply = new Application(kind, document, variables);

@@ -14,7 +14,7 @@ import { estimateDocumentMemory, STAGE_BYTES_MAX } from "./stage-memory.ts";
 import type { InnerPipeline } from "./inner-pipeline.ts";
 import type { LetVariables } from "./let-variables.ts";
 import type { CollectionName, PipelineSources } from "./pipeline.ts";
-import { shouldPauseAfter } from "./stage.ts";
+import { shouldYieldAfterDocument } from "./stage.ts";
 
 export interface LookupPlan {
   readonly as: FieldPath;
@@ -82,7 +82,7 @@ function* uncorrelatedLookup(
       found = yield* collected(pipelineOf(lookup, places.sources), lookup, places.part);
     }
     yield withDocumentsAt(document, lookup.as, found);
-    if (shouldPauseAfter(document)) yield undefined;
+    if (shouldYieldAfterDocument(document)) yield undefined;
   }
 }
 
@@ -100,7 +100,7 @@ function* correlatedLookup(
     yield* lookup.variables.set(document);
     const found = yield* collected(pipelineOf(lookup, places.sources), lookup, places.part);
     yield withDocumentsAt(document, lookup.as, found);
-    if (shouldPauseAfter(document)) yield undefined;
+    if (shouldYieldAfterDocument(document)) yield undefined;
   }
 }
 
@@ -117,7 +117,7 @@ function* collected(
   const all: MqlDocument[] = [];
   let bytes = 0;
   for (const each of found) {
-    if (each === undefined || shouldPauseAfter(each)) yield undefined;
+    if (each === undefined || shouldYieldAfterDocument(each)) yield undefined;
     if (each === undefined) continue;
     const document = encodeIfSmall(each) ?? (yield* encodeInSteps(each));
     bytes += estimateDocumentMemory(document);
@@ -182,7 +182,7 @@ function* joinedBatch(
     const own = found[at] ?? [];
     const all = lookup.pipeline && (yield* piped(own, document, { lookup, sources }));
     yield withDocumentsAt(document, as, all ?? own);
-    if (shouldPauseAfter(document)) yield undefined;
+    if (shouldYieldAfterDocument(document)) yield undefined;
   }
 }
 

@@ -11,7 +11,7 @@ import { Decimal128, toBsonDouble, isNumeric, undefinedValue } from "../../bson/
 import type { BsonValue } from "../../bson/types.ts";
 import { compareInSteps } from "../compare-large.ts";
 import { NumberSum } from "../expression/number-sum.ts";
-import { shouldPause } from "../pauses.ts";
+import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
 
 type Value = BsonValue | undefined;
@@ -147,7 +147,7 @@ class SlidingExtreme implements SlidingAccumulator {
       const last = best.at(-1)?.value ?? null;
       if (this.#sign * (yield* compareInSteps(value, last, this.#compareText)) <= 0) break;
       best.pop();
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
     }
     best.push({ value, index });
   }

@@ -1,5 +1,5 @@
 /** Reads and validates the arguments of stages that have a fixed set of options. */
-import { isArray, isDocument, typeName } from "../../bson/types.ts";
+import { isArray, isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 
@@ -59,7 +59,7 @@ export class StageOptions {
   }
 
   #wrongType(name: string, value: BsonValue, expected: string): Error {
-    const text = `BSON field '${this.#path}.${name}' is the wrong type '${typeName(value)}'`;
+    const text = `BSON field '${this.#path}.${name}' is the wrong type '${typeNameOfValue(value)}'`;
     return mqlError("TypeMismatch", `${text}, expected type '${expected}'`);
   }
 }

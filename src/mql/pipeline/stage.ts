@@ -1,13 +1,13 @@
 /** The interface of pipeline stages, and the helpers that they share. */
 import { countWork } from "../../base/work-meter.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
-import { isDocument, typeName } from "../../bson/types.ts";
+import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { Variables } from "../expression/expression.ts";
 import type { Filter } from "../filter/filter.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { isDecoded } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
-import { shouldPause, WORK_PER_SLICE } from "../pauses.ts";
+import { shouldYieldToEventLoop, WORK_UNITS_PER_SLICE } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Steps } from "../steps.ts";
 import type { Pipeline, PipelineSources } from "./pipeline.ts";
@@ -56,11 +56,11 @@ export const DOCUMENTS_PER_SLICE = 256;
  * Every stage that creates or drops documents calls this, so the work of later stages is checked
  * too.
  */
-export function shouldPauseAfter(document: MqlDocument): boolean {
+export function shouldYieldAfterDocument(document: MqlDocument): boolean {
   countWork(
-    WORK_PER_SLICE / DOCUMENTS_PER_SLICE + (isDecoded(document) ? 0 : document.length >> 5),
+    WORK_UNITS_PER_SLICE / DOCUMENTS_PER_SLICE + (isDecoded(document) ? 0 : document.length >> 5),
   );
-  return shouldPause();
+  return shouldYieldToEventLoop();
 }
 
 const noVariables: Variables = new Map();
@@ -70,13 +70,13 @@ export function variablesOf({ variables }: QueryContext): Variables {
 }
 
 /** Returns a stage's argument if it is a document, and throws an error with `code` otherwise. */
-export function documentArgument(
+export function requireDocumentArgument(
   argument: BsonValue,
   stage: string,
   code: Parameters<typeof mqlError>[0] = "FailedToParse",
 ): BsonDocument {
   if (isDocument(argument)) return argument;
-  const found = typeName(argument);
+  const found = typeNameOfValue(argument);
   throw mqlError(code, `the ${stage} stage specification must be an object, found ${found}`);
 }
 

@@ -6,13 +6,20 @@ import { partitionPoint } from "../../base/partition-point.ts";
 import { add, isInteger, toExactBigInt } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { compareValues } from "../../bson/compare.ts";
-import { BsonDate, isArray, isDocument, isInt32, isNumeric, typeName } from "../../bson/types.ts";
+import {
+  BsonDate,
+  isArray,
+  isDocument,
+  isInt32,
+  isNumeric,
+  typeNameOfValue,
+} from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
 import type { SortField } from "../sort-order.ts";
-import { timeAdder } from "./add-time.ts";
+import { createTimeAdder } from "./add-time.ts";
 import type { StageContext } from "./stage.ts";
 import { variablesOf } from "./stage.ts";
 
@@ -152,15 +159,15 @@ function rangeRule(window: BsonDocument, range: BsonValue, place: WindowContext)
 function moveNumber(value: SortValue, distance: BsonNumber): BsonValue {
   if (isNumeric(value)) return add(value, distance);
   const text = "Invalid range: Expected the sortBy field to be a number, but it was";
-  throw mqlError(5429414, `${text} ${typeName(value)}`);
+  throw mqlError(5429414, `${text} ${typeNameOfValue(value)}`);
 }
 
 function dateMover(unit: string, context: StageContext) {
-  const addTime = timeAdder(unit, context);
+  const addTime = createTimeAdder(unit, context);
   return (value: SortValue, distance: BsonNumber): BsonValue => {
     if (value instanceof BsonDate) return addTime(value, distance);
     const text = "Invalid range: Expected the sortBy field to be a Date, but it was";
-    throw mqlError(5429513, `${text} ${typeName(value)}`);
+    throw mqlError(5429513, `${text} ${typeNameOfValue(value)}`);
   };
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
-import { resultsWithoutPauses } from "../steps.ts";
+import { skipYieldPoints } from "../steps.ts";
 import { compileWindowOutput } from "./window-output.ts";
 
 const context = {
@@ -25,7 +25,7 @@ function run(spec: string, numbers: readonly number[]) {
     isTied: () => false,
     windowOf: output.rule(numbers, numbers.length),
   });
-  return { values: [...resultsWithoutPauses(steps)], reads };
+  return { values: [...skipYieldPoints(steps)], reads };
 }
 
 test("compileWindowOutput() accumulates incrementally while a window grows", () => {

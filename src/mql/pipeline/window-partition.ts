@@ -1,18 +1,24 @@
 /**
- * Buffers one partition of $setWindowFields. The documents go to a `Spool`, which can spill to
- * disk. Only the inputs of the window functions must stay in memory, as one column per input.
+ * Buffers one partition of $setWindowFields. The documents go to a `SpillingDocumentBuffer`, which
+ * can spill to disk. Only the inputs of the window functions must stay in memory, as one column per
+ * input.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { Expression } from "../expression/expression.ts";
 import type { MaybeValue } from "../expression/scope.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { tryWithoutPausing, shouldPause, computeInSlices, unfinished } from "../pauses.ts";
-import { Spool } from "../spill/spool.ts";
+import {
+  tryWithoutYielding,
+  shouldYieldToEventLoop,
+  computeInSlices,
+  unfinished,
+} from "../pauses.ts";
+import { SpillingDocumentBuffer } from "../spill/spool.ts";
 import type { Steps, Pausable } from "../steps.ts";
 import { measureValueMemory } from "../value-memory.ts";
 import { StageMemoryTracker } from "./stage-memory.ts";
-import { shouldPauseAfter, variablesOf } from "./stage.ts";
+import { shouldYieldAfterDocument, variablesOf } from "./stage.ts";
 import type { StageContext } from "./stage.ts";
 import type { WindowOutput } from "./window-output.ts";
 
@@ -41,7 +47,7 @@ const ERROR_BYTES = 1_024;
 
 export class WindowPartition {
   readonly #plan: WindowPlan;
-  readonly #spool: Spool;
+  readonly #spool: SpillingDocumentBuffer;
   readonly #held: StageMemoryTracker;
   readonly #sortValues: MaybeValue[] = [];
   readonly #ties: boolean[] = [];
@@ -52,7 +58,7 @@ export class WindowPartition {
   constructor(plan: WindowPlan) {
     const { context, outputs } = plan;
     this.#plan = plan;
-    this.#spool = new Spool(STAGE, context.memory);
+    this.#spool = new SpillingDocumentBuffer(STAGE, context.memory);
     this.#held = new StageMemoryTracker(STAGE, context.memory, true);
     const variables = variablesOf(context);
     this.#columns = outputs.map(({ inputs }) => {
@@ -69,16 +75,16 @@ export class WindowPartition {
     if (sortValue !== undefined) {
       const evaluate = (own: MqlDocument): MaybeValue =>
         sortValue.evaluate(own, variablesOf(context));
-      const first = tryWithoutPausing(evaluate, document);
+      const first = tryWithoutYielding(evaluate, document);
       const value = first === unfinished ? yield* computeInSlices(evaluate, document) : first;
       this.#sortValues.push(value);
       bytes += measureValueMemory(value);
     }
     for (const columns of this.#columns) {
       for (const { evaluate, cells } of columns) {
-        if (shouldPause()) yield undefined;
+        if (shouldYieldToEventLoop()) yield undefined;
         try {
-          const first = tryWithoutPausing(evaluate, document);
+          const first = tryWithoutYielding(evaluate, document);
           const value = first === unfinished ? yield* computeInSlices(evaluate, document) : first;
           cells.push(value);
           bytes += measureValueMemory(value);
@@ -103,11 +109,11 @@ export class WindowPartition {
         while ((value = run.next().value as BsonValue | undefined) === undefined) yield undefined;
         values.push(value);
       }
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
       const complete = (own: MqlDocument): MqlDocument => this.#plan.withValues(own, values);
-      const result = tryWithoutPausing(complete, document);
+      const result = tryWithoutYielding(complete, document);
       yield result === unfinished ? yield* computeInSlices(complete, document) : result;
-      if (shouldPauseAfter(document)) yield undefined;
+      if (shouldYieldAfterDocument(document)) yield undefined;
     }
   }
 

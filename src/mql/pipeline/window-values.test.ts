@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileAccumulator } from "../expression/accumulators.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
-import { resultsWithoutPauses } from "../steps.ts";
+import { skipYieldPoints } from "../steps.ts";
 import { createSlidingAccumulator } from "./sliding-values.ts";
 import { accumulateWindows } from "./window-values.ts";
 
@@ -25,7 +25,7 @@ test("accumulateWindows() reads long windows once, however they move", () => {
       return numbers[at];
     };
     const partition = { count, inputAt, sortValues: [], isTied: () => false, windowOf };
-    const found = [...resultsWithoutPauses(accumulateWindows(source, partition))];
+    const found = [...skipYieldPoints(accumulateWindows(source, partition))];
     for (let at = 0; at < count; at += 97) {
       const wanted = numbers.slice(...windowOf(at)).reduce((sum, each) => sum + each, 0);
       assert.equal(found[at], wanted);

@@ -2,9 +2,9 @@
 import { countWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { CompiledAccumulator } from "../expression/accumulator.ts";
-import { addOrReturnSteps } from "../expression/value-accumulators.ts";
+import { addNowOrInSteps } from "../expression/value-accumulators.ts";
 import type { PartitionInputs } from "../expression/window-function.ts";
-import { shouldPause } from "../pauses.ts";
+import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { Steps, Pausable } from "../steps.ts";
 import type { SlidingAccumulator } from "./sliding-values.ts";
 
@@ -52,10 +52,10 @@ export function* accumulateWindows(
         to = start;
       }
       for (; to < end; to++) {
-        const steps = accumulator.isFull ? undefined : addOrReturnSteps(accumulator, inputAt(to));
+        const steps = accumulator.isFull ? undefined : addNowOrInSteps(accumulator, inputAt(to));
         if (steps !== undefined) yield* steps;
         countWork(VALUE_WORK);
-        if (shouldPause()) yield undefined;
+        if (shouldYieldToEventLoop()) yield undefined;
       }
       result = accumulator.result() ?? null;
     }
@@ -102,7 +102,7 @@ class MovingWindow {
         this.#removed++;
       }
       countWork(VALUE_WORK);
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
     }
     return content.result();
   }

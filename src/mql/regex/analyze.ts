@@ -49,7 +49,7 @@ function measure(node: PatternNode): Lengths {
  * Returns a table with 1 for each byte that can start a match. Returns undefined if a match can be
  * empty or start with a backreference.
  */
-export function firstBytes(node: PatternNode): Uint8Array | undefined {
+export function possibleFirstBytes(node: PatternNode): Uint8Array | undefined {
   if (matchLengthRange(node)[0] === 0) return undefined;
   const sets = new Set<CharSet | undefined>();
   collectFirst(node, sets);
@@ -96,7 +96,7 @@ export interface GuardedChar {
   readonly guard?: LookaroundNode;
 }
 
-export function guardedChar(node: PatternNode): GuardedChar | undefined {
+export function asGuardedChar(node: PatternNode): GuardedChar | undefined {
   if (node.kind === "char") return { set: node.set };
   const [guard, char, ...rest] = node.kind === "sequence" ? node.parts : [];
   if (guard?.kind !== "look" || char?.kind !== "char" || rest.length > 0) return undefined;
@@ -112,12 +112,12 @@ export function isCaptureFree(node: PatternNode): boolean {
  * If the pattern starts with an unbounded repetition such as .* or (\w+), returns the repeated
  * character set.
  */
-export function leadingRun(node: PatternNode): CharSet | undefined {
+export function leadingRepeatedCharSet(node: PatternNode): CharSet | undefined {
   if (node.kind === "repeat") {
     return node.body.kind === "char" && node.max === Infinity ? node.body.set : undefined;
   }
   const [first] = node.kind === "sequence" || node.kind === "group" ? childrenOf(node) : [];
-  return first && leadingRun(first);
+  return first && leadingRepeatedCharSet(first);
 }
 
 /** Removes the capture groups from a pattern, for searches that only test for a match. */

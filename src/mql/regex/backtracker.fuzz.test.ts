@@ -9,7 +9,7 @@ import {
   regexSubject,
 } from "../../../test/support/patterns.ts";
 import { rounds } from "../../../test/support/torture.ts";
-import { runOrAbandon } from "../pauses.ts";
+import { runWithinWorkBudget } from "../pauses.ts";
 import { Backtracker } from "./backtracker.ts";
 
 const patterns = fc.tuple(commonPatterns(false), commonPatterns(false)).chain(([a, b]) => {
@@ -32,7 +32,7 @@ test("Backtracker finds the same groups if it pauses at every step", () => {
     } while (step.done !== true);
     assert.deepEqual(
       step.value,
-      runOrAbandon(new Backtracker(program, regexSubject(text)).find(0)),
+      runWithinWorkBudget(new Backtracker(program, regexSubject(text)).find(0)),
     );
   });
   fc.assert(property, { numRuns: rounds(500, 50_000) });

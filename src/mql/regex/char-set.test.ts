@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { caseVariantsOf, inRanges, unicodeProperty } from "./char-set.ts";
+import { caseVariantsOf, createRangeTest, unicodePropertyTest } from "./char-set.ts";
 
-test("inRanges() joins ranges that overlap or touch", () => {
-  const has = inRanges([
+test("createRangeTest() joins ranges that overlap or touch", () => {
+  const has = createRangeTest([
     [7, 8],
     [1, 3],
     [2, 2],
@@ -20,8 +20,8 @@ test("caseVariantsOf() returns all case variants of a letter, given any of them"
   }
 });
 
-test("unicodeProperty() accepts only property names", () => {
+test("unicodePropertyTest() accepts only property names", () => {
   const names = ["L", "Ll", "Greek", "greek", "sc:Greek", "Xan", "Lu", "Han", "L}|.{1", "Nope"];
-  const found = names.map((name) => unicodeProperty(name)?.(0x3b1));
+  const found = names.map((name) => unicodePropertyTest(name)?.(0x3b1));
   assert.deepEqual(found, [true, true, true, true, true, true, false, false, undefined, undefined]);
 });

@@ -46,7 +46,7 @@ export class CharSet {
 export const anyChar = new CharSet(() => true);
 export const notLineFeed = new CharSet((point) => point !== LINE_FEED);
 
-export function inRanges(given: readonly CodePointRange[]): CharTest {
+export function createRangeTest(given: readonly CodePointRange[]): CharTest {
   const bounds: number[] = [];
   for (const [first, last] of given.toSorted((a, b) => a[0] - b[0])) {
     const end = bounds.at(-1) ?? -1;
@@ -68,7 +68,9 @@ export function inRanges(given: readonly CodePointRange[]): CharTest {
 /** Builds a test from a string of range endpoints, such as "09AF" for 0-9 and A-F. */
 function spans(pairs: string): CharTest {
   const at = (index: number): number => pairs.charCodeAt(index);
-  return inRanges(Array.from({ length: pairs.length / 2 }, (_, n) => [at(2 * n), at(2 * n + 1)]));
+  return createRangeTest(
+    Array.from({ length: pairs.length / 2 }, (_, n) => [at(2 * n), at(2 * n + 1)]),
+  );
 }
 
 export const posixClasses: ReadonlyMap<string, CharTest> = new Map(
@@ -98,12 +100,12 @@ const vertical = spans("\n\r\x85\x85\u2028\u2029");
 /**
  * Returns the test for \d, \s, \w, \h or \v. `isUnicode` is true if the pattern starts with (*UCP).
  */
-export function classEscape(letter: string, isUnicode: boolean): CharTest | undefined {
+export function classEscapeTest(letter: string, isUnicode: boolean): CharTest | undefined {
   if (letter === "h") return horizontal;
   if (letter === "v") return vertical;
   const names = { d: ["digit", "Nd"], s: ["space", "Xsp"], w: ["word", "Xwd"] }[letter];
   const [posix = "", property = ""] = names ?? [];
-  return names && (isUnicode ? unicodeProperty(property) : posixClasses.get(posix));
+  return names && (isUnicode ? unicodePropertyTest(property) : posixClasses.get(posix));
 }
 
 const specialProperties: ReadonlyMap<string, RegExp> = new Map([
@@ -120,7 +122,7 @@ const properties = new Map<string, CharTest>();
  * Returns the test for a Unicode category, script or property. It uses the tables of JavaScript's
  * RegExp, which only receives a validated name and single characters.
  */
-export function unicodeProperty(name: string): CharTest | undefined {
+export function unicodePropertyTest(name: string): CharTest | undefined {
   const known = properties.get(name);
   if (known !== undefined) return known;
   const regex = specialProperties.get(name) ?? propertyRegex(name);
@@ -178,6 +180,6 @@ function findCaseGroups(): ReadonlyMap<number, readonly number[]> {
   return groups;
 }
 
-export function ignoringCase(test: CharTest): CharTest {
+export function toCaseInsensitiveTest(test: CharTest): CharTest {
   return (point) => caseVariantsOf(point).some(test);
 }

@@ -10,7 +10,7 @@ import {
   regexSubject,
 } from "../../../test/support/patterns.ts";
 import { rounds } from "../../../test/support/torture.ts";
-import { runOrAbandon } from "../pauses.ts";
+import { runWithinWorkBudget } from "../pauses.ts";
 import { Backtracker } from "./backtracker.ts";
 import { findLinearly } from "./find-linearly.ts";
 
@@ -22,8 +22,8 @@ test("findLinearly() finds the match and the groups that backtracking finds", ()
       compileRegexProgram(pattern, "backtracking"),
       regexSubject(text),
     );
-    const wanted = runOrAbandon(backtracker.find(0));
-    const found = runOrAbandon(
+    const wanted = runWithinWorkBudget(backtracker.find(0));
+    const found = runWithinWorkBudget(
       findLinearly(compileRegexProgram(pattern, "automaton"), regexSubject(text), 0),
     );
     assert.deepEqual(found?.slice(0, count), wanted?.slice(0, count));

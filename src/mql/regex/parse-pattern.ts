@@ -3,8 +3,8 @@ import {
   anyChar,
   caseVariantsOf,
   CharSet,
-  classEscape,
-  inRanges,
+  classEscapeTest,
+  createRangeTest,
   notLineFeed,
 } from "./char-set.ts";
 import type { CharTest } from "./char-set.ts";
@@ -24,9 +24,9 @@ const assertions: Readonly<Record<string, Assertion>> = {
   B: "notBoundary",
 };
 
-const asciiWord = new CharSet(classEscape("w", false) as CharTest);
-const unicodeWord = new CharSet(classEscape("w", true) as CharTest);
-const vertical = new CharSet(classEscape("v", false) as CharTest);
+const asciiWord = new CharSet(classEscapeTest("w", false) as CharTest);
+const unicodeWord = new CharSet(classEscapeTest("w", true) as CharTest);
+const vertical = new CharSet(classEscapeTest("v", false) as CharTest);
 
 /** Parses a pattern with option letters such as "i". Throws an mqlError if it is invalid. */
 export function parsePattern(pattern: string, options: string): ParsedPattern {
@@ -146,7 +146,7 @@ class PatternParser {
     const known = this.#literals.get(key);
     if (known !== undefined) return known;
     const points = this.#has("i") ? caseVariantsOf(point) : [point];
-    const set = new CharSet(inRanges(points.map((each) => [each, each])));
+    const set = new CharSet(createRangeTest(points.map((each) => [each, each])));
     // High code points are not used for literal searches, because U+FFFD also matches invalid
     // bytes.
     const text = points.length === 1 && point < 0xd800 ? String.fromCodePoint(point) : undefined;

@@ -1,11 +1,11 @@
 /** Reads the characters, escapes and bracketed classes of a pattern as PCRE2 does. */
 import {
   CharSet,
-  classEscape,
-  ignoringCase,
-  inRanges,
+  classEscapeTest,
+  toCaseInsensitiveTest,
+  createRangeTest,
   posixClasses,
-  unicodeProperty,
+  unicodePropertyTest,
 } from "./char-set.ts";
 import type { CharTest, CodePointRange } from "./char-set.ts";
 import { invalidPatternError } from "./syntax.ts";
@@ -70,7 +70,8 @@ export class PatternReader {
     const letter = String.fromCodePoint(point);
     if (!/^[a-z]$/i.test(letter)) return point;
     const small = letter.toLowerCase();
-    const test = small === "p" ? this.#property(ignoresCase) : classEscape(small, this.isUnicode);
+    const test =
+      small === "p" ? this.#property(ignoresCase) : classEscapeTest(small, this.isUnicode);
     if (test !== undefined) return small === letter ? test : (each) => !test(each);
     const control = controls[letter];
     if (control !== undefined) return control;
@@ -95,7 +96,10 @@ export class PatternReader {
       else if (this.isQuoted || !this.match(/-(?!\])/y)) ranges.push([first, first]);
       else ranges.push([first, this.#rangeEnd(first)]);
     }
-    const all = [ignoresCase ? ignoringCase(inRanges(ranges)) : inRanges(ranges), ...tests];
+    const all = [
+      ignoresCase ? toCaseInsensitiveTest(createRangeTest(ranges)) : createRangeTest(ranges),
+      ...tests,
+    ];
     return new CharSet((point) => all.some((test) => test(point)) !== isNegated, all.length);
   }
 
@@ -137,7 +141,7 @@ export class PatternReader {
     const [, negation, long, short] = this.match(/\{(\^?)([^}]{0,90})\}|([a-zA-Z])/y) ?? [];
     const name = long ?? short;
     if (name === undefined) throw invalidPatternError(String.raw`malformed \P or \p sequence`);
-    const test = unicodeProperty(ignoresCase && /^L[lut]$/.test(name) ? "L&" : name);
+    const test = unicodePropertyTest(ignoresCase && /^L[lut]$/.test(name) ? "L&" : name);
     if (test === undefined) throw invalidPatternError(`unknown property after \\P or \\p: ${name}`);
     return negation === "^" ? (point) => !test(point) : test;
   }

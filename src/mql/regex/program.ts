@@ -7,11 +7,11 @@
  * atomic group follows its instruction, and ends with its own `accept`.
  */
 import {
-  firstBytes,
-  guardedChar,
+  possibleFirstBytes,
+  asGuardedChar,
   isAnchored,
   isCaptureFree,
-  leadingRun,
+  leadingRepeatedCharSet,
   matchLengthRange,
 } from "./analyze.ts";
 import { anyChar } from "./char-set.ts";
@@ -113,8 +113,15 @@ export function compileProgram(
   compiler.emit(Op.accept);
   if (compiler.isTooLong) return undefined;
   const { code, registerCount } = compiler;
-  const run = hasReferences ? undefined : leadingRun(root);
-  return { code, registerCount, word, isAnchored: isAnchored(root), first: firstBytes(root), run };
+  const run = hasReferences ? undefined : leadingRepeatedCharSet(root);
+  return {
+    code,
+    registerCount,
+    word,
+    isAnchored: isAnchored(root),
+    first: possibleFirstBytes(root),
+    run,
+  };
 }
 
 class Compiler {
@@ -179,7 +186,7 @@ class Compiler {
 
   #repeat(node: RepeatNode): void {
     const { body, min, max, greed } = node;
-    const char = this.#isAutomaton ? undefined : guardedChar(body);
+    const char = this.#isAutomaton ? undefined : asGuardedChar(body);
     if (char !== undefined) {
       const other = char.guard === undefined ? -1 : this.code.length + 1;
       const run = this.emit(Op.run, { set: char.set, min, max, greed, other });
@@ -253,8 +260,8 @@ function describeLook(node: LookaroundNode): readonly [Partial<Instruction>, Pat
   }
   const [run, ...parts] = body.kind === "sequence" ? body.parts : [];
   const isOptional = run?.kind === "repeat" && run.min === 0 && run.greed !== "possessive";
-  const set = isOptional && leadingRun(run);
-  if (!set || !isCaptureFree(body)) return [{ isNegative, first: firstBytes(body) }, body];
+  const set = isOptional && leadingRepeatedCharSet(run);
+  if (!set || !isCaptureFree(body)) return [{ isNegative, first: possibleFirstBytes(body) }, body];
   const rest = { kind: "sequence", parts } as const;
-  return [{ look: "seek", isNegative, set, first: firstBytes(rest) }, rest];
+  return [{ look: "seek", isNegative, set, first: possibleFirstBytes(rest) }, rest];
 }

@@ -8,13 +8,13 @@ import { Heap } from "../../base/heap.ts";
 import { countWork } from "../../base/work-meter.ts";
 import { encodeIfSmall, encodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { shouldPause } from "../pauses.ts";
+import { shouldYieldToEventLoop } from "../pauses.ts";
 import {
   estimateDocumentMemory,
   spillSettingsOf,
   stageBytesMax,
 } from "../pipeline/stage-memory.ts";
-import { shouldPauseAfter } from "../pipeline/stage.ts";
+import { shouldYieldAfterDocument } from "../pipeline/stage.ts";
 import type { SharedMemoryBudget } from "../query-context.ts";
 import { MemoryReservation } from "../memory-reservation.ts";
 import { sortedInSteps } from "../sorted-runs.ts";
@@ -91,14 +91,14 @@ export class ExternalSort<K> {
     const store = (this.#stores[0] ??= new RunStore(this.#stage, this.#memory));
     const writer = new RunWriter(store);
     for (const { key, document } of yield* this.#takeOpen()) {
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
       const bytes = encodeIfSmall(document) ?? (yield* encodeInSteps(document));
       const large = this.#order.encodeLarge?.(key);
       writer.add(large ? yield* large : this.#order.encode(key), bytes);
       countWork(ENTRY_WORK);
     }
     this.#runs.push(writer.finish());
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
     this.#openBytes = 0;
   }
 
@@ -114,7 +114,7 @@ export class ExternalSort<K> {
     if (this.#runs.length === 0) {
       for (const entry of yield* this.#takeOpen()) {
         yield entry;
-        if (shouldPauseAfter(entry.document)) yield undefined;
+        if (shouldYieldAfterDocument(entry.document)) yield undefined;
       }
       return;
     }
@@ -171,7 +171,7 @@ export class ExternalSort<K> {
         heads.push({ reader, place, key: large ? yield* large : decode(reader.key) });
       }
       this.#part.set((bytes += run.readerBytes));
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
     }
     for (let head = heads.peek(); head !== undefined; head = heads.peek()) {
       const { reader, key } = head;
@@ -182,7 +182,7 @@ export class ExternalSort<K> {
         head.key = large ? yield* large : decode(reader.key);
         heads.replace(head);
       } else heads.pop();
-      if (shouldPauseAfter(document)) yield undefined;
+      if (shouldYieldAfterDocument(document)) yield undefined;
     }
   }
 

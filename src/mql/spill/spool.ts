@@ -12,7 +12,7 @@ import { RunReader, RunStore, RunWriter } from "./run-store.ts";
 /** The first documents are kept as they are, without packing, until they use this much memory. */
 const FIRST_BYTES = 256 * 1024;
 
-export class Spool {
+export class SpillingDocumentBuffer {
   readonly #store: RunStore;
   readonly #first: MqlDocument[] = [];
   #firstBytes = 0;

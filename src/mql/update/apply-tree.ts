@@ -12,7 +12,7 @@ import { checkNesting, checkTopLevelNames } from "./check-document.ts";
 import { parseFieldName } from "./field-name.ts";
 import type { FieldName } from "./field-name.ts";
 import type { Modifier, FieldLocation } from "./modifier.ts";
-import { setModifier } from "./operators/set.ts";
+import { createSetModifier } from "./operators/set.ts";
 import { encodePatchedValue, nullValue, PatchedDocument } from "./patched-document.ts";
 import type { PatchEntry } from "./patched-document.ts";
 import { mergeChildren, mergeNodes } from "./update-tree.ts";
@@ -254,7 +254,7 @@ class TreeWalk implements FieldLocation {
     this.#refuseArray("source", path, source.array);
     this.#refuseArray("destination", this.path, this.#follow(to).array);
     assert(!(entry.part instanceof PatchedDocument), "Operators have paths of their own");
-    this.#modify(setModifier(entry.part), spot);
+    this.#modify(createSetModifier(entry.part), spot);
     if (from[0]?.text === "_id") {
       this.#path.splice(0, Infinity, path);
       throw this.#idChanges();

@@ -2,7 +2,7 @@
  * Parses the arrayFilters of an update: conditions on array elements, which paths refer to as
  * "$[name]".
  */
-import { isDocument, typeName } from "../../bson/types.ts";
+import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { buildBsonDocument } from "../../bson/write.ts";
 import { isCronosError } from "../../base/errors.ts";
@@ -18,7 +18,7 @@ export function parseArrayFilters(filters: BsonArray, context: QueryContext): Ar
   for (const [at, filter] of filters.entries()) {
     if (!isDocument(filter)) {
       const message =
-        `BSON field 'update.updates.arrayFilters.${at}' is the wrong type '${typeName(filter)}', ` +
+        `BSON field 'update.updates.arrayFilters.${at}' is the wrong type '${typeNameOfValue(filter)}', ` +
         "expected type 'object'";
       throw mqlError("TypeMismatch", message);
     }

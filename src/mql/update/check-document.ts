@@ -1,7 +1,7 @@
 /** Validates the nesting depth, field names and _id of a document before it is stored. */
-import { DEPTH_MAX, ElementCursor, int32At } from "../../bson/read.ts";
+import { BSON_DEPTH_MAX, ElementCursor, int32At } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
-import { bsonTypes, isDocument, typeName } from "../../bson/types.ts";
+import { bsonTypes, isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 
@@ -12,10 +12,10 @@ const LEVEL_BYTES = 7;
 export function checkNesting({ bytes, type, at, end }: RawValue, depth: number): void {
   const isScope = type === bsonTypes.codeWithScope;
   if (type !== bsonTypes.document && type !== bsonTypes.array && !isScope) return;
-  if (depth >= DEPTH_MAX) {
-    throw mqlError("Overflow", `Document exceeds maximum nesting depth of ${DEPTH_MAX}`);
+  if (depth >= BSON_DEPTH_MAX) {
+    throw mqlError("Overflow", `Document exceeds maximum nesting depth of ${BSON_DEPTH_MAX}`);
   }
-  if (depth + (end - at) / LEVEL_BYTES < DEPTH_MAX) return;
+  if (depth + (end - at) / LEVEL_BYTES < BSON_DEPTH_MAX) return;
   const elements = new ElementCursor(bytes, isScope ? at + 8 + int32At(bytes, at + 4) : at);
   while (elements.next()) checkNesting(elements, depth + 1);
 }
@@ -47,7 +47,7 @@ function refusedName(name: string, path = name): Error {
 
 /** Throws if a value is not allowed as an _id. */
 export function checkId(id: BsonValue): void {
-  const type = typeName(id);
+  const type = typeNameOfValue(id);
   if (type === "array" || type === "regex" || type === "undefined") {
     throw mqlError("InvalidIdField", `The '_id' value cannot be of type ${type}`);
   }

@@ -3,7 +3,7 @@
  */
 import { readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { DescribedPath } from "./described-path.ts";
+import { UpdateDescriptionPath } from "./described-path.ts";
 import type { PathParts } from "./described-path.ts";
 import { encodePatchedValue, PatchedDocument } from "./patched-document.ts";
 import type { PatchedValue } from "./patched-document.ts";
@@ -13,10 +13,10 @@ export function describeChanges(document: PatchedDocument): UpdateDescription {
   const updatedFields = new Map<string, BsonValue>();
   const removedFields: string[] = [];
   const ambiguousPaths = new Map<string, PathParts>();
-  const describe = (changed: PatchedDocument, parent?: DescribedPath): void => {
-    const inner: (readonly [PatchedDocument, DescribedPath])[] = [];
+  const describe = (changed: PatchedDocument, parent?: UpdateDescriptionPath): void => {
+    const inner: (readonly [PatchedDocument, UpdateDescriptionPath])[] = [];
     for (const { name, part, start, isToldWhole } of [...changed.patches, ...changed.added]) {
-      const path = new DescribedPath(parent, name, changed.isArray);
+      const path = new UpdateDescriptionPath(parent, name, changed.isArray);
       const isOpened = part instanceof PatchedDocument && start > 0 && !isToldWhole;
       if (part === undefined) removedFields.push(path.report(ambiguousPaths));
       else if (isOpened) inner.push([part, path]);

@@ -9,7 +9,7 @@ import { ElementCursor, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { DescribedPath } from "./described-path.ts";
+import { UpdateDescriptionPath } from "./described-path.ts";
 import type { PathParts } from "./described-path.ts";
 import { areIdentical } from "./modifier.ts";
 import type { UpdateDescription } from "./update.ts";
@@ -42,9 +42,10 @@ export function describeDifference(before: Buffer, after: Buffer): UpdateDescrip
   const removedFields: string[] = [];
   const truncatedArrays: { readonly field: string; readonly newSize: number }[] = [];
   const ambiguousPaths = new Map<string, PathParts>();
-  const tell = (inner: Difference, path?: DescribedPath): void => {
+  const tell = (inner: Difference, path?: UpdateDescriptionPath): void => {
     const { newSize, isArray } = inner;
-    const pathOf = (name: string): DescribedPath => new DescribedPath(path, name, isArray);
+    const pathOf = (name: string): UpdateDescriptionPath =>
+      new UpdateDescriptionPath(path, name, isArray);
     if (newSize !== undefined && path !== undefined) {
       truncatedArrays.push({ field: path.report(ambiguousPaths), newSize });
     }

@@ -8,16 +8,16 @@ export type PathParts = readonly (string | number)[];
 
 const arrayIndexPattern = /^(?:0|[1-9]\d*)$/;
 
-export class DescribedPath {
+export class UpdateDescriptionPath {
   /** The path in dotted notation. */
   readonly text: string;
-  readonly #parent: DescribedPath | undefined;
+  readonly #parent: UpdateDescriptionPath | undefined;
   readonly #last: string | number;
   /** Whether a field name in the path contains a dot or looks like an array index. */
   readonly #isAmbiguous: boolean;
 
   /** `parent` is undefined for a top-level field. */
-  constructor(parent: DescribedPath | undefined, name: string, isInArray: boolean) {
+  constructor(parent: UpdateDescriptionPath | undefined, name: string, isInArray: boolean) {
     this.#parent = parent;
     this.#last = isInArray ? Number(name) : name;
     this.text = parent === undefined ? name : `${parent.text}.${name}`;

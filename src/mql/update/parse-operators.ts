@@ -1,5 +1,5 @@
 /** Parses updates such as { $set: { a: 1 }, $inc: { "b.c": 2 } } into a tree. */
-import { isDocument, typeName } from "../../bson/types.ts";
+import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showField, showValue } from "../show-value.ts";
@@ -22,7 +22,7 @@ export function parseOperators(update: BsonDocument, context: UpdateContext): Fi
     }
     if (!isDocument(fields)) {
       const message =
-        `Modifiers operate on fields but we found type ${typeName(fields)} instead. ` +
+        `Modifiers operate on fields but we found type ${typeNameOfValue(fields)} instead. ` +
         `For example: {$mod: {<field>: ...}} not {${showField(operator, fields)}}`;
       throw mqlError("FailedToParse", message);
     }

@@ -5,7 +5,7 @@ import { toEncoded } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import { compilePipeline } from "../pipeline/compile-pipeline.ts";
 import type { Pipeline, PipelineSources } from "../pipeline/pipeline.ts";
-import { resultsWithoutPauses } from "../steps.ts";
+import { skipYieldPoints } from "../steps.ts";
 import { checkNesting } from "./check-document.ts";
 import { describeDifference } from "./describe-difference.ts";
 import { withIdFirst, withIdOf } from "./id-first.ts";
@@ -58,7 +58,7 @@ export function compilePipelineUpdate(stages: BsonArray, context: UpdateContext)
 }
 
 function updatedBy(pipeline: Pipeline, document: Buffer): Buffer {
-  const [result = document] = resultsWithoutPauses(pipeline.run([document], noSources));
+  const [result = document] = skipYieldPoints(pipeline.run([document], noSources));
   const bytes = toEncoded(result);
   checkNesting({ bytes, type: bsonTypes.document, at: 0, end: bytes.length }, 0);
   return withIdOf(document, bytes);

@@ -7,7 +7,7 @@
  */
 import { getOrCreate } from "../../base/maps.ts";
 import { compareUtf8 } from "../../bson/compare.ts";
-import { DEPTH_MAX } from "../../bson/read.ts";
+import { BSON_DEPTH_MAX } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { mqlError } from "../mql-error.ts";
 import { parseFieldName } from "./field-name.ts";
@@ -72,13 +72,13 @@ const number = /^(?:0|[1-9]\d*)$/;
 const identifier = /^\$\[(.*)\]$/s;
 
 /** A mutable node that is used while the tree is being built. */
-interface Draft {
+interface MutableUpdateNode {
   readonly kind: "fields" | "elements";
-  readonly children: Map<string, Draft | LeafNode>;
+  readonly children: Map<string, MutableUpdateNode | LeafNode>;
 }
 
 export class UpdateTree {
-  readonly #root: Draft = { kind: "fields", children: new Map() };
+  readonly #root: MutableUpdateNode = { kind: "fields", children: new Map() };
   readonly #filters: ArrayFilters;
   readonly #unused: Set<string>;
 
@@ -102,9 +102,12 @@ export class UpdateTree {
     for (let at = 0; at < parts.length - 1; at++) {
       const kind = identifier.test(parts[at + 1] as string) ? "elements" : "fields";
       const key = keys[at] as string;
-      const child = getOrCreate(draft.children, key, (): Draft => ({ kind, children: new Map() }));
+      const child = getOrCreate(draft.children, key, (): MutableUpdateNode => ({
+        kind,
+        children: new Map(),
+      }));
       if (child.kind !== kind) throw conflict(path, parts.slice(0, at + 1).join("."));
-      draft = child as Draft;
+      draft = child as MutableUpdateNode;
     }
     const last = keys.at(-1) as string;
     if (draft.children.has(last)) throw conflict(path, path);
@@ -133,7 +136,7 @@ export class UpdateTree {
     return this.#finished(this.#root) as FieldsNode;
   }
 
-  #finished(draft: Draft | LeafNode): UpdateNode {
+  #finished(draft: MutableUpdateNode | LeafNode): UpdateNode {
     if (draft.kind === "leaf") return draft;
     const children = [...draft.children];
     if (children.length > 1) children.sort(([a], [b]) => compareNames(a, b));
@@ -169,8 +172,8 @@ export function splitPath(path: string): readonly string[] {
     const message = `The update path '${path}' contains an empty field name, which is not allowed.`;
     throw mqlError("EmptyFieldName", message);
   }
-  if (parts.length > DEPTH_MAX) {
-    const message = `The update path has ${parts.length} parts: at most ${DEPTH_MAX} are allowed`;
+  if (parts.length > BSON_DEPTH_MAX) {
+    const message = `The update path has ${parts.length} parts: at most ${BSON_DEPTH_MAX} are allowed`;
     throw mqlError("Overflow", message);
   }
   const count = parts.filter((part) => part === "$").length;

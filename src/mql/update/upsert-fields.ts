@@ -6,7 +6,7 @@ import { encodeValue } from "../../bson/write.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import { mqlError } from "../mql-error.ts";
 import { applyUpdateTree } from "./apply-tree.ts";
-import { setModifier } from "./operators/set.ts";
+import { createSetModifier } from "./operators/set.ts";
 import { PatchedDocument } from "./patched-document.ts";
 import { splitPath, UpdateTree } from "./update-tree.ts";
 import { compareUtf8 } from "../../bson/compare.ts";
@@ -16,7 +16,10 @@ export function documentFromFilter(filter: FilterNode): Buffer {
   const document = PatchedDocument.empty();
   for (const [path, value] of equalitiesOf(filter)) {
     const tree = new UpdateTree(new Map());
-    tree.add(path, splitPath(path), { kind: "modify", modifier: setModifier(encodeValue(value)) });
+    tree.add(path, splitPath(path), {
+      kind: "modify",
+      modifier: createSetModifier(encodeValue(value)),
+    });
     applyUpdateTree(tree.finish(), document, { isInsert: true, position: () => undefined });
   }
   return document.encode();

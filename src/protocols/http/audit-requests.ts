@@ -4,7 +4,7 @@ import type { AuditEntry, Actor } from "../../engine/auth/audit-log.ts";
 import { auditedEvents } from "../../engine/operations/audited-events.ts";
 import { formatAuditFields } from "../../engine/operations/audit-texts.ts";
 import { hiddenText } from "../../engine/operations/payload-permissions.ts";
-import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
+import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { defaultUser } from "../../engine/auth/users.ts";
 import type { BulkTask } from "../../engine/monitor/bulk-task.ts";
 import { workflowStorageName } from "../../jobs/workflows/run-record.ts";
@@ -134,7 +134,7 @@ export function auditedHandler(route: Route): Handle {
 
 function actorOf({ headers }: FastifyRequest, backend: HttpBackend): Actor {
   const { caller, sender, seriesAccess } = backend;
-  const credentials = seriesCredentials(new Map(), headers.authorization);
+  const credentials = parseSeriesCredentials(new Map(), headers.authorization);
   // If time series need no password, any user name is treated as the default user.
   const isNamed = "name" in credentials && seriesAccess?.isProtected === true;
   const name = (caller ?? sender)?.account?.name ?? (isNamed ? credentials.name : defaultUser);

@@ -4,7 +4,7 @@
  * requests are proxied to the meta shard.
  */
 import type { IncomingMessage, Server } from "node:http";
-import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
+import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import type { MetaRoute } from "../leader-route.ts";
 import { proxyRequests } from "./proxy-requests.ts";
 import type { UpstreamServer } from "./proxy-requests.ts";
@@ -52,6 +52,6 @@ export function routeGatewayRequests(
 function canAuthenticateLocally({ headers }: IncomingMessage): boolean {
   const { cookie, origin, authorization } = headers;
   if (cookie !== undefined || origin !== undefined) return false;
-  const { kind } = seriesCredentials(noParameters, authorization);
+  const { kind } = parseSeriesCredentials(noParameters, authorization);
   return kind === "none" || kind === "password";
 }

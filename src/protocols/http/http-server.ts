@@ -9,7 +9,7 @@ import type { FastifyInstance, FastifyRequest, RouteOptions } from "fastify";
 import type { CronosError } from "../../base/errors.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { authenticateHeader, verifyHeader } from "../../engine/auth/request-auth.ts";
-import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
+import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { Clients } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
 import type { ClientSocket, OpenPort } from "../open-port.ts";
@@ -261,7 +261,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       const { authorization } = request.headers;
       const client = clientAddressOf(request);
       if (isSeriesRoute(each)) {
-        await seriesAccess?.verify(seriesCredentials(new Map(), authorization), client);
+        await seriesAccess?.verify(parseSeriesCredentials(new Map(), authorization), client);
       } else if (users !== undefined && each.path.startsWith("/api/")) {
         await verifyHeader(users, authorization, client);
         if (hasLargeBody(request.headers)) authenticateHeader(users, authorization, client);

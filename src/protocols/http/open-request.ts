@@ -9,7 +9,7 @@ import { eventOperations } from "../../engine/operations/event-operations.ts";
 import { consumerAccessRequests } from "../../engine/operations/guarded-events.ts";
 import { hasLostPermission } from "../../engine/auth/lost-permissions.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
-import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
+import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import type { UserChange, Users } from "../../engine/auth/users.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Client, Clients, ConsumedTopic } from "../clients.ts";
@@ -85,7 +85,7 @@ class OpenRequest implements Client {
   get userName(): string {
     const header = this.#request.headers.authorization;
     if (this.#isAboutEvents) return userNameInHeader(header);
-    const credentials = seriesCredentials(this.#query, header);
+    const credentials = parseSeriesCredentials(this.#query, header);
     if ("name" in credentials) return credentials.name;
     return credentials.kind === "none" ? userNameInHeader(undefined) : "";
   }

@@ -17,7 +17,7 @@ import { guardedEvents } from "../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { readOnlyAccount } from "../../engine/auth/read-only.ts";
 import type { OperationArguments } from "../../engine/operations/operation.ts";
-import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
+import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { userPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { globalNamespace } from "../../engine/common/session-namespace.ts";
@@ -51,7 +51,7 @@ export function scopedBackend(
     client: clientAddressOf(request),
   };
   const asker = () => {
-    const credentials = seriesCredentials(new Map(), sender.header);
+    const credentials = parseSeriesCredentials(new Map(), sender.header);
     return seriesAccess.queryCallerOf(seriesAccess.authenticate(credentials, sender.client));
   };
   return { ...backend, asker, seriesKeys: guardedSeriesKeys(seriesKeys, seriesAccess, sender) };
@@ -89,7 +89,7 @@ function withSender({ method }: Route, request: FastifyRequest, backend: HttpBac
   if (users === undefined) return backend;
   const { authorization } = request.headers;
   const client = clientAddressOf(request);
-  const credentials = seriesCredentials(new Map(), authorization);
+  const credentials = parseSeriesCredentials(new Map(), authorization);
   const hasKey = method === "GET" && credentials.kind === "key";
   const sender = hasKey ? seriesAccess?.authenticate(credentials, client) : undefined;
   if (typeof sender === "object") return { ...backend, sender };
@@ -170,7 +170,7 @@ export function limitScopeOf(
 ): RequestScope | undefined {
   const { authorization } = request.headers;
   if (isSeriesRoute({ path })) {
-    const credentials = seriesCredentials(new Map(), authorization);
+    const credentials = parseSeriesCredentials(new Map(), authorization);
     const sender = seriesAccess?.authenticate(credentials, clientAddressOf(request));
     return typeof sender === "object" ? { account: sender.account, key: sender.key } : undefined;
   }

@@ -3,7 +3,7 @@
  * commands.ts, and the checks that precede every command are in dispatch.ts.
  */
 import type { Timestamp } from "../../bson/types.ts";
-import type { MaybePromise, Once } from "../../engine/documents/documents-api.ts";
+import type { MaybePromise, RetryableWriteAttempt } from "../../engine/documents/documents-api.ts";
 import type {
   OperationArguments,
   Operation,
@@ -24,7 +24,7 @@ export interface CommandCall {
   /** The client's session, if the command is part of a transaction. */
   readonly transaction: ClientSession | undefined;
   /** The identity of a retryable write. retryableStatementId() adds the index of each statement. */
-  readonly once?: Omit<Once, "statement"> | undefined;
+  readonly once?: Omit<RetryableWriteAttempt, "statement"> | undefined;
   /** The atClusterTime to return, if the read concern is "snapshot". */
   readonly snapshotTime?: Timestamp | undefined;
   /** The table of all commands. */

@@ -11,14 +11,14 @@ import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { encodeBucket } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { movedBucket } from "../../models/documents/placement-rules.ts";
+import { bucketAfterMove } from "../../models/documents/placement-rules.ts";
 import { shardOfDocument } from "../../models/documents/placement.ts";
 import type { MovePhase } from "../../models/documents/placement.ts";
 import {
   documentRowPrefix,
   ROW_PREFIX_BYTES,
   rowRangeOfPrefix,
-  receiptKind,
+  receiptRowPrefix,
 } from "../../models/documents/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { RowMover } from "../moves/row-mover.ts";
@@ -113,7 +113,7 @@ export class BucketCopier {
   /** Returns the bucket that is being moved. Throws if the move was cancelled. */
   #find({ namespaceId, name, id }: BucketMoveId): Bucket {
     const bucket = this.#host.parts.buckets.catalog.find(this.#host.shard.tip, namespaceId, name);
-    if (bucket === undefined || movedBucket(bucket)?.id !== id) throw moveInterruptedError();
+    if (bucket === undefined || bucketAfterMove(bucket)?.id !== id) throw moveInterruptedError();
     return bucket;
   }
 
@@ -126,7 +126,7 @@ export class BucketCopier {
     const documents: CopiedDocument[] = [];
     for (const [key, value] of rows) {
       const row = value && asBuffer(value);
-      if (!key.startsWith(receiptKind)) documents.push([key.slice(ROW_PREFIX_BYTES), row]);
+      if (!key.startsWith(receiptRowPrefix)) documents.push([key.slice(ROW_PREFIX_BYTES), row]);
       else if (row !== undefined) this.#host.parts.receipts.adopt(tx, key, row);
     }
     this.#writerOf(what).write(tx, source, documents);
@@ -142,9 +142,9 @@ function rowsFor(bucket: Bucket, target: number): MovingRowSelection {
   const head = documentRowPrefix(bucket.id);
   const layout = must(bucket.placement?.move);
   return {
-    ranges: [head, receiptKind].map((start) => [start, rowRangeOfPrefix(start).end]),
+    ranges: [head, receiptRowPrefix].map((start) => [start, rowRangeOfPrefix(start).end]),
     pieceRows: PIECE_ROWS,
-    has: (key) => key.startsWith(head) || key.startsWith(receiptKind),
+    has: (key) => key.startsWith(head) || key.startsWith(receiptRowPrefix),
     accepts: (key, row) => {
       return !key.startsWith(head) || shardOfDocument(layout, asBuffer(row)) === target;
     },

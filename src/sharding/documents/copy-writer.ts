@@ -11,7 +11,7 @@ import { getOrCreate } from "../../base/maps.ts";
 import { BucketWriter, documentAt } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { showId } from "../../models/documents/duplicate-ids.ts";
-import { movedBucket } from "../../models/documents/placement-rules.ts";
+import { bucketAfterMove } from "../../models/documents/placement-rules.ts";
 import { placementOf, shardOfDocument } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -34,7 +34,7 @@ export class BucketCopyWriter {
   #waitingBytes = 0;
 
   constructor(namespace: string, moving: Bucket) {
-    this.copy = withoutUniqueness(must(movedBucket(moving)));
+    this.copy = withoutUniqueness(must(bucketAfterMove(moving)));
     this.#namespace = namespace;
     this.#sources = placementOf(moving);
   }

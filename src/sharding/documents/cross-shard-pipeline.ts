@@ -15,14 +15,14 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
 import type { CompiledAggregate } from "../../engine/documents/aggregate-documents.ts";
 import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
-import { StepCursor } from "../../engine/documents/document-cursor.ts";
+import { TimeSlicedCursor } from "../../engine/documents/document-cursor.ts";
 import type {
   AggregateRequest,
   BucketRequest,
   DocumentCursor,
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
-import { StepReader } from "../../engine/documents/step-reader.ts";
+import { TimeSlicedReader } from "../../engine/documents/step-reader.ts";
 import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import { resolveViews, viewDepthError, VIEW_DEPTH_MAX } from "../../engine/documents/views.ts";
 import { writePipelineOutput } from "../../engine/documents/write-results.ts";
@@ -159,10 +159,10 @@ class CrossShardPipeline implements PipelineSources {
     const { maxTimeMs, bypassValidation: skipsValidator } = asked;
     const documents = await this.#open();
     const open = (): Steps<Buffer> => documents;
-    const reader = new StepReader<Buffer>({ ...parts, context, inputs, maxTimeMs, open });
-    if (end === undefined) return new StepCursor(reader, parts);
+    const reader = new TimeSlicedReader<Buffer>({ ...parts, context, inputs, maxTimeMs, open });
+    if (end === undefined) return new TimeSlicedCursor(reader, parts);
     if (end.stage === "$merge" && context.transaction === undefined) {
-      return this.#mergeAll(new StepCursor(reader), end);
+      return this.#mergeAll(new TimeSlicedCursor(reader), end);
     }
     const deadline = parts.buckets.locks.deadlineOf(maxTimeMs);
     const results = { reader, end, environment, skipsValidator, deadline };

@@ -24,7 +24,7 @@ import { isDocumentError } from "../../engine/documents/insert-documents.ts";
 import { idKeyOf, idFieldName } from "../../models/documents/bucket-writer.ts";
 import { encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import {
-  hasScatteredIds,
+  isDividedByNonIdKey,
   placementOf,
   shardOfDocument,
   shardOfSlot,
@@ -71,7 +71,7 @@ export function insertDivided(
   if (owners.every((owner) => owner === first)) {
     return routes.runOn(target, first, { name: "insert", request });
   }
-  const repeats = hasScatteredIds(target.bucket) ? repeatedIds(documents) : new Map();
+  const repeats = isDividedByNonIdKey(target.bucket) ? repeatedIds(documents) : new Map();
   if (request.isOrdered !== false || request.isAtomic === true) {
     // A repeated _id stops an ordered or atomic insert. It goes to the shard of the earlier
     // document, which reports the duplicate.

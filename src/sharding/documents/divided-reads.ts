@@ -8,22 +8,22 @@ import type { BsonArray } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { DistinctRequest, ScanRequest } from "../../engine/documents/document-calls.ts";
-import { StepCursor } from "../../engine/documents/document-cursor.ts";
+import { TimeSlicedCursor } from "../../engine/documents/document-cursor.ts";
 import type {
   BucketRequest,
   BucketStats,
   DocumentCursor,
   ExplainRequest,
-  Explanation,
+  ExplainResult,
   FindRequest,
   MaybePromise,
-  VectorRequest,
+  VectorSearchRequest,
 } from "../../engine/documents/documents-api.ts";
 import { InMemoryCursor } from "../../engine/documents/equality-lookup.ts";
 import { collectDistinctValues } from "../../engine/documents/read-documents.ts";
-import { collationOf, queryContext } from "../../engine/documents/selection.ts";
-import { StepReader } from "../../engine/documents/step-reader.ts";
-import type { BucketCheck } from "../../models/documents/check-bucket.ts";
+import { collationOf, createQueryContext } from "../../engine/documents/selection.ts";
+import { TimeSlicedReader } from "../../engine/documents/step-reader.ts";
+import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import { placementOf, shardKeyOf, shardOfSlot } from "../../models/documents/placement.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import { mergeShardResults } from "../../mql/divided/merge-parts.ts";
@@ -91,7 +91,7 @@ export class DividedReads {
     const [first, other] = this.shardsOf(target, request);
     if (other === undefined)
       return this.#routes.runOn(target, must(first), { name: "find", request });
-    const environment = queryContext(this.#routes.host.parts, target.bucket, request);
+    const environment = createQueryContext(this.#routes.host.parts, target.bucket, request);
     const { part, merge } = splitFind(request, environment);
     const call = { name: "find", request: { ...request, ...part, skip: undefined } } as const;
     return this.#open(target, call, { ...request, merge });
@@ -115,14 +115,14 @@ export class DividedReads {
     function* open(): Steps<Buffer> {
       for (const value of lists.flat()) yield encodeDocument(documentOf({ values: [value] }));
     }
-    const { collation } = queryContext(parts, bucket, request);
+    const { collation } = createQueryContext(parts, bucket, request);
     const reading = { ...parts, context, maxTimeMs: request.maxTimeMs };
     return collectDistinctValues(reading, open, { path: "values", collation });
   }
 
   async searchVectors(
     target: BucketTarget,
-    request: VectorRequest,
+    request: VectorSearchRequest,
   ): Promise<readonly VectorMatch[]> {
     const all = await this.#read(target, "searchVectors", request);
     return all
@@ -135,7 +135,7 @@ export class DividedReads {
     return (await this.#read(target, "stats", request)).reduce(sumStatistics);
   }
 
-  async check(target: BucketTarget, request: BucketRequest): Promise<BucketCheck> {
+  async check(target: BucketTarget, request: BucketRequest): Promise<BucketCheckResult> {
     return (await this.#read(target, "check", request)).reduce(sumStatistics);
   }
 
@@ -143,8 +143,8 @@ export class DividedReads {
    * Explains a query. As in MongoDB, the result lists the shards that the query runs on, each with
    * its own plan.
    */
-  async explain(target: BucketTarget, request: ExplainRequest): Promise<Explanation> {
-    const environment = queryContext(this.#routes.host.parts, target.bucket, request);
+  async explain(target: BucketTarget, request: ExplainRequest): Promise<ExplainResult> {
+    const environment = createQueryContext(this.#routes.host.parts, target.bucket, request);
     const split = "pipeline" in request ? splitPipeline(request.pipeline, environment) : undefined;
     const numbers = this.shardsOf(target, { ...request, ...(split && { node: split.filter }) });
     const call = { name: "explain", request } as const;
@@ -195,7 +195,9 @@ export class DividedReads {
     const inputs = new ShardPipelineInputs();
     const documents = merge(await inputs.open(cursors));
     const reading = { context, inputs, maxTimeMs, open: () => documents };
-    return new StepCursor(new StepReader({ ...this.#routes.host.parts, ...reading }), { limit });
+    return new TimeSlicedCursor(new TimeSlicedReader({ ...this.#routes.host.parts, ...reading }), {
+      limit,
+    });
   }
 }
 

@@ -13,7 +13,7 @@ import { firstDocument } from "../../engine/documents/document-cursor.ts";
 import type {
   DeleteRequest,
   DeleteResult,
-  ModifyRequest,
+  UpdateOrDeleteRequest,
   UpdateRequest,
   UpdateResult,
 } from "../../engine/documents/documents-api.ts";
@@ -38,7 +38,7 @@ const TRIES_MAX = 1_000;
 
 type ManyName = "update" | "delete";
 type SingleName = ManyName | "findAndModify";
-type SingleWriteRequest = Omit<ModifyRequest, "isMulti">;
+type SingleWriteRequest = Omit<UpdateOrDeleteRequest, "isMulti">;
 
 export class DividedWrites {
   readonly #routes: BucketRoutes;

@@ -13,7 +13,7 @@ import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { decodeBucket, mergeIndexFlags } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { dropUnusedRows, allocateCatalogId } from "../../models/documents/catalog.ts";
-import { movedBucket } from "../../models/documents/placement-rules.ts";
+import { bucketAfterMove } from "../../models/documents/placement-rules.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import type { BucketMove, BucketShardLayout, MovePhase } from "../../models/documents/placement.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
@@ -150,7 +150,7 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
     assert(finished.length === this.#layout.shards.length, "All targets must have finished");
     await executeWithoutQuotas(this.#host.shard, (tx) => {
       const bucket = this.#find(tx);
-      const moved = bucket && movedBucket(bucket);
+      const moved = bucket && bucketAfterMove(bucket);
       if (moved?.id === this.#name.id)
         replace(this.#host, tx, copies.reduce(mergeIndexFlags, moved));
       this.isDone = this.#find(tx)?.id === this.#name.id;

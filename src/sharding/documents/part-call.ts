@@ -9,7 +9,7 @@ import type {
 } from "../../engine/documents/documents-api.ts";
 import { expectSync } from "../../engine/documents/maybe-promise.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
-import { hasScatteredIds } from "../../models/documents/placement.ts";
+import { isDividedByNonIdKey } from "../../models/documents/placement.ts";
 import { findReceipt } from "../../models/documents/receipts.ts";
 import { invokeDocumentCall } from "./documents-host.ts";
 import type { DocumentCallName, DocumentsHost, DocumentRequestOf } from "./documents-host.ts";
@@ -52,7 +52,7 @@ export function runOnBucketPart(
   call: BucketPartCall,
 ): MaybePromise<unknown> {
   const { context, bucket } = part;
-  if (!hasScatteredIds(bucket) || !mayAddIds(call)) return runInMode(host, context, call);
+  if (!isDividedByNonIdKey(bucket) || !mayAddIds(call)) return runInMode(host, context, call);
   return must(host.uniqueIds).withIdCheck(part, (newIds) => {
     const request = { ...call.request, newIds };
     const asked = "documents" in request ? newIds.expect(request.documents) : undefined;

@@ -8,8 +8,8 @@ import type { BsonDocument } from "../../bson/types.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type {
-  AtomicWork,
-  BatchWork,
+  AtomicCallback,
+  BatchedWrites,
   DocumentCalls,
   DocumentRouter,
 } from "../../engine/documents/document-calls.ts";
@@ -139,7 +139,7 @@ export class ShardedDocuments implements DocumentRouter {
     return (this.placer === undefined ? this.#outbox : this.#host.catalog).copying(operation);
   }
 
-  atomically<T>(context: CallContext, name: string, work: AtomicWork<T>): MaybePromise<T> {
+  atomically<T>(context: CallContext, name: string, work: AtomicCallback<T>): MaybePromise<T> {
     return this.#routes.retrying(context, name, () => {
       const { bucket = {} } = this.#routes.find(context, name) ?? {};
       const { links, held } = this.#host;
@@ -161,7 +161,7 @@ export class ShardedDocuments implements DocumentRouter {
     return catalog.isCurrent ? undefined : catalog.whenCurrent();
   }
 
-  batching<T>(context: CallContext, work: BatchWork<T>): MaybePromise<T> {
+  batching<T>(context: CallContext, work: BatchedWrites<T>): MaybePromise<T> {
     return this.#host.batches.run(context, work);
   }
 

@@ -3,7 +3,7 @@ import { must } from "../../base/assert.ts";
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { Interruptions } from "../../engine/sessions/interruptions.ts";
-import { hasScatteredIds } from "../../models/documents/placement.ts";
+import { isDividedByNonIdKey } from "../../models/documents/placement.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import type { DocumentCallName, DocumentResultOf } from "./documents-host.ts";
 import { RemoteCursor } from "./remote-cursor.ts";
@@ -23,7 +23,7 @@ export interface MultiShardCall<Name extends DocumentCallName> {
  * has snapshots, or if the shard key is _id, which never changes.
  */
 export function needsSnapshots({ host }: BucketRoutes, { context, bucket }: BucketTarget): boolean {
-  if (context.transaction !== undefined || !hasScatteredIds(bucket)) return false;
+  if (context.transaction !== undefined || !isDividedByNonIdKey(bucket)) return false;
   return host.uniqueIds?.isSupported(bucket) === true;
 }
 

@@ -7,7 +7,7 @@ import {
   SeriesShards,
   START_SECONDS,
 } from "../../../test/support/sharded-series.ts";
-import { STREAM_RESUME_MS } from "../../engine/series/standing/stream-log-retention.ts";
+import { STREAM_RESUME_PERIOD_MS } from "../../engine/series/standing/stream-log-retention.ts";
 
 const fields = 'v=1,s="a b",i=-7i,b=t';
 const body = repeatToDirectWriteSize(pointPerHost(fields, START_SECONDS));
@@ -88,7 +88,7 @@ test("DirectWrites does not bypass a connected stream; a disconnected stream get
   assert.ok(item?.kind === "rows" && item.rows.length === 12);
   await first.return?.();
   assert.equal(await series.warmUp(body), false, "It may come back");
-  await all.time.advance(STREAM_RESUME_MS + 1);
+  await all.time.advance(STREAM_RESUME_PERIOD_MS + 1);
   assert.ok(await series.warmUp(body));
   const second = await open(item.token);
   await series.write(`m,host=h05 v=8 ${START_SECONDS}`);

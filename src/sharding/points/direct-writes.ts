@@ -29,8 +29,8 @@ import { WriteReport } from "../../models/series/lines/write-report.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { FeedBypass } from "../../engine/series/standing/feed-bypass.ts";
-import { seriesSlot } from "../../engine/series/points/point-calls.ts";
-import type { PointCalls } from "../../engine/series/points/point-calls.ts";
+import { seriesHashSlot } from "../../engine/series/points/point-calls.ts";
+import type { PointShardCalls } from "../../engine/series/points/point-calls.ts";
 import type { ShardedPointStore } from "../../engine/series/points/sharded-point-store.ts";
 
 /** Line protocol bodies below this size cost less to parse than to send to another process. */
@@ -68,7 +68,7 @@ export interface DirectWritesDependencies {
   readonly links: Links;
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly points: LinkService<PointCalls>;
+  readonly points: LinkService<PointShardCalls>;
   readonly spread: ShardedPointStore;
   readonly writer: LineWriter;
   readonly bypass: FeedBypass;
@@ -223,7 +223,7 @@ class BodyReader {
       if (pacer.isDue()) await pacer.pause();
       from = lines.read(source, this.#batch, { from, lines: SLICE_LINES });
       if (from < 0) return undefined;
-      parts.push(...splitBatch(this.#batch, (id) => map.ownerOf(seriesSlot(id))));
+      parts.push(...splitBatch(this.#batch, (id) => map.ownerOf(seriesHashSlot(id))));
     }
     // Store nothing if the link to the meta shard was lost meanwhile. The meta shard then no longer
     // waits for this write, and may have dropped or moved the series.

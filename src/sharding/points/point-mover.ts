@@ -20,7 +20,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { leftoverPointsKey, decodeSlotMap } from "../../engine/layout/rows.ts";
 import type { SeriesModels } from "../../engine/series/state/series-models.ts";
-import { seriesSlot } from "../../engine/series/points/point-calls.ts";
+import { seriesHashSlot } from "../../engine/series/points/point-calls.ts";
 
 /** The maximum number of series in one piece of the copy. */
 const PIECE_SERIES = 1_024;
@@ -154,7 +154,7 @@ export class PointMover {
     const service = await spread.whenReachable();
     const of = { policy, measurementId: measurement.id, fields: measurement.fields.length };
     const piece = await service.call(source, "export", { ...of, seriesIds, from });
-    const parts = splitBatch(piece.batch, (id) => spread.map.ownerOf(seriesSlot(id)));
+    const parts = splitBatch(piece.batch, (id) => spread.map.ownerOf(seriesHashSlot(id)));
     await allSettledOrThrow(
       Array.from(parts, ([owner, batch]) => service.call(owner, "store", [batch])),
     );
@@ -191,7 +191,7 @@ export class PointMover {
     const { index, spread } = this.#models;
     const all = index.seriesOf(this.#shard.tip, measurement.id);
     const wanted = only === undefined ? all : intersectIds(all, only);
-    return wanted.filter((seriesId) => spread.map.sourceOf(seriesSlot(seriesId)) === source);
+    return wanted.filter((seriesId) => spread.map.sourceOf(seriesHashSlot(seriesId)) === source);
   }
 
   #policyExists({ measurement, policy }: CopyTask): boolean {

@@ -1,5 +1,6 @@
 /**
- * Serves the calls with which other processes read and write this shard's points. See PointCalls.
+ * Serves the calls with which other processes read and write this shard's points. See
+ * PointShardCalls.
  */
 import { CronosError } from "../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
@@ -10,7 +11,7 @@ import { SerialQueue } from "../../engine/common/serial-queue.ts";
 import { MemoryScope } from "../../influxql/memory-account.ts";
 import type { MemoryAccount } from "../../influxql/memory-account.ts";
 import { createPacingContext, Pacer } from "../../influxql/select/plan/pacer.ts";
-import { deliveredKey } from "../../models/series/catalog/rows.ts";
+import { lastAppliedOutboxEntryKey } from "../../models/series/catalog/rows.ts";
 import { emptySeriesIds, unionIds } from "../../models/series/index/series-ids.ts";
 import type { WriteBatch } from "../../models/series/lines/write-batch.ts";
 import { exportPoints } from "../../models/series/points/export-points.ts";
@@ -23,10 +24,13 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { PointStorageMeter } from "../../engine/limits/point-bytes.ts";
 import { handlePointViewRequest } from "../../engine/series/points/point-views.ts";
-import type { IndividualPoints, PointViewMethod } from "../../engine/series/points/point-views.ts";
+import type {
+  PointsBySeriesAndTime,
+  PointViewMethod,
+} from "../../engine/series/points/point-views.ts";
 import type { SeriesModels } from "../../engine/series/state/series-models.ts";
-import type { OutboxDelivery, PointCalls } from "../../engine/series/points/point-calls.ts";
-import { seriesSlot } from "../../engine/series/points/point-calls.ts";
+import type { OutboxDelivery, PointShardCalls } from "../../engine/series/points/point-calls.ts";
+import { seriesHashSlot } from "../../engine/series/points/point-calls.ts";
 
 /**
  * The number of times that a write waits for backpressure to clear. It then runs anyway, and may be
@@ -50,7 +54,7 @@ interface OpenView {
   readonly abort: AbortController;
 }
 
-export function servePoints(parts: PointServiceDependencies): LinkService<PointCalls> {
+export function servePoints(parts: PointServiceDependencies): LinkService<PointShardCalls> {
   const { links, shard, models } = parts;
   const { own } = models;
   const views = new OpenViews(parts);
@@ -63,7 +67,7 @@ export function servePoints(parts: PointServiceDependencies): LinkService<PointC
   // overtaking it.
   const changes = new SerialQueue();
   const cleanings = new SerialQueue();
-  return links.offer<PointCalls>("points", {
+  return links.offer<PointShardCalls>("points", {
     apply: async (_from, deliveries, end) => {
       await Promise.all(await changes.run(() => apply(deliveries, end, parts)));
       return shard.cause?.message;
@@ -98,7 +102,7 @@ async function apply(
 ) {
   const { shard, models } = parts;
   const applied = (): Key => {
-    const key = keyFromBytes(shard.tip.get(deliveredKey) ?? new Uint8Array());
+    const key = keyFromBytes(shard.tip.get(lastAppliedOutboxEntryKey) ?? new Uint8Array());
     // Ignore a stored position at or beyond `end`. It means that a repair has truncated the meta
     // shard's log, so outbox keys are being reused.
     return key < end ? key : "";
@@ -115,7 +119,7 @@ async function apply(
       // Use the disk reserve: the deliveries are already committed, and block later drops that
       // would free space.
       tx.useReserve();
-      tx.put(deliveredKey, keyToBytes(key));
+      tx.put(lastAppliedOutboxEntryKey, keyToBytes(key));
       if (entry.kind === "points") write(tx, entry.batch, parts);
       if (entry.kind === "drop") models.own.drop(tx, entry.dropped);
     };
@@ -172,7 +176,7 @@ async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointSe
   const others = new Map<number, Uint32Array>();
   for (const window of await own.windows()) {
     const all = await own.seriesIn(window);
-    const ids = all.filter((id) => map.ownerOf(seriesSlot(id)) !== links.own);
+    const ids = all.filter((id) => map.ownerOf(seriesHashSlot(id)) !== links.own);
     others.set(window.policyId, unionIds([ids, others.get(window.policyId) ?? emptySeriesIds]));
   }
   for (const [policyId, seriesIds] of others) {
@@ -184,7 +188,7 @@ async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointSe
   await own.seal();
 }
 
-function pointsOf(removals: readonly PointRemoval[]): IndividualPoints {
+function pointsOf(removals: readonly PointRemoval[]): PointsBySeriesAndTime {
   const times = new Map<number, Set<bigint>>();
   for (const { time, seriesIds } of removals) {
     for (const id of seriesIds) times.set(id, (times.get(id) ?? new Set<bigint>()).add(time));

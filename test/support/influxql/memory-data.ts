@@ -8,7 +8,7 @@ import type {
   SeriesLocation,
 } from "../../../src/models/series/columns/series-scan.ts";
 import { windowOffsetOf, windowStartOf } from "../../../src/models/series/catalog/series-time.ts";
-import { toInt } from "../../../src/influxql/functions/int64.ts";
+import { wrapToInt64 } from "../../../src/influxql/functions/int64.ts";
 import type { FieldValue } from "../../../src/influxql/functions/point-function.ts";
 import type {
   FieldInfo,
@@ -191,7 +191,7 @@ function pair(text: string): readonly [string, string] {
 function readValue(text: string): { value: FieldValue; type: FieldType } {
   if (text.startsWith('"')) return { value: text.slice(1, -1), type: fieldType.string };
   if (/^-?\d+[iu]$/.test(text)) {
-    return { value: toInt(BigInt(text.slice(0, -1))), type: fieldType.integer };
+    return { value: wrapToInt64(BigInt(text.slice(0, -1))), type: fieldType.integer };
   }
   if (/^[tf]/i.test(text)) return { value: /^t/i.test(text), type: fieldType.boolean };
   return { value: Number(text), type: fieldType.float };

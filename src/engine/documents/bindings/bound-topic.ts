@@ -44,7 +44,10 @@ const PAUSE_MS = 1000;
  */
 const QUOTA_PAUSE_MS = 100;
 
-export interface BoundTopicOptions extends Omit<BindingMemberOptions, "credits" | "handlers"> {
+export interface TopicToBucketWriterOptions extends Omit<
+  BindingMemberOptions,
+  "credits" | "handlers"
+> {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly session: Session;
@@ -55,8 +58,8 @@ export interface BoundTopicOptions extends Omit<BindingMemberOptions, "credits" 
 }
 
 /** Runs one binding on one topic. */
-export class BoundTopic {
-  readonly #options: BoundTopicOptions;
+export class TopicToBucketWriter {
+  readonly #options: TopicToBucketWriterOptions;
   readonly #member: BindingMember;
   readonly #waiting = new Fifo<Delivery>();
   #running: Promise<void> | undefined;
@@ -73,7 +76,7 @@ export class BoundTopic {
   readonly #written = new Set<Delivery>();
   readonly #warnings: ThrottledWarnings;
 
-  constructor(options: BoundTopicOptions) {
+  constructor(options: TopicToBucketWriterOptions) {
     this.#options = options;
     this.#warnings = new ThrottledWarnings(options);
     this.#member = new BindingMember({ ...options, credits: CREDITS, handlers: 1 }, this);

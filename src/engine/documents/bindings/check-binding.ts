@@ -5,7 +5,7 @@
 import { invalidField, describeValidNames } from "../../../base/invalid-argument.ts";
 import { BsonDate, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import type { BoundUpdate } from "../../../models/documents/bindings.ts";
+import type { BindingUpdateSpec } from "../../../models/documents/bindings.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { compileUpdate } from "../../../mql/update/compile-update.ts";
 import { rejectMultiReplacement } from "../update-documents.ts";
@@ -22,7 +22,7 @@ export function checkBindingUpdate({
   filter,
   update,
   isMulti,
-}: Omit<BoundUpdate, "isUpsert">): void {
+}: Omit<BindingUpdateSpec, "isUpsert">): void {
   rejectMultiReplacement({ update, isMulti });
   checkNames(filter, { place: "filter", isExpression: false });
   checkNames(update, { place: "update", isExpression: isArray(update) });

@@ -31,9 +31,9 @@ import { documentBindingGroupName } from "../../events/bound-groups.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents.ts";
-import { BoundTopic } from "./bound-topic.ts";
+import { TopicToBucketWriter } from "./bound-topic.ts";
 import { checkBindingUpdate } from "./check-binding.ts";
-import { eventWriter } from "./write-event.ts";
+import { createEventWriter } from "./write-event.ts";
 
 /** The maximum number of bindings in all namespaces. Every change rechecks all bindings. */
 const BINDINGS_MAX = 10_000;
@@ -69,7 +69,7 @@ export interface BindingResources {
   readonly isUpdate: boolean;
 }
 
-export interface DocumentBindingsParts {
+export interface DocumentBindingsDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly model: EventsModel;
@@ -84,16 +84,16 @@ export interface DocumentBindingsParts {
 }
 
 export class DocumentBindings {
-  readonly #parts: DocumentBindingsParts;
+  readonly #parts: DocumentBindingsDependencies;
   /** The running consumers, one for each pair of binding and topic. */
-  readonly #runner = new BindingRunner<BoundTopic>();
+  readonly #runner = new BindingRunner<TopicToBucketWriter>();
   /** The stopped bindings that were already logged, with their reasons. */
   #stopped: ReadonlyMap<string, string> = new Map();
   #isStarted = false;
   #isReconcileScheduled = false;
   #unwatchPermissions: (() => void) | undefined;
 
-  constructor(parts: DocumentBindingsParts) {
+  constructor(parts: DocumentBindingsDependencies) {
     this.#parts = parts;
   }
 
@@ -194,7 +194,7 @@ export class DocumentBindings {
   #reconcile(): void {
     this.#isReconcileScheduled = false;
     if (!this.#isStarted) return;
-    const wanted = new Map<string, () => BoundTopic>();
+    const wanted = new Map<string, () => TopicToBucketWriter>();
     const stopped = new Map<string, string>();
     for (const binding of listBindings(this.#parts.shard.tip)) {
       const refusal = this.#refusalOf(binding);
@@ -206,7 +206,7 @@ export class DocumentBindings {
     this.#runner.update(wanted);
   }
 
-  #want(binding: Binding, wanted: Map<string, () => BoundTopic>): void {
+  #want(binding: Binding, wanted: Map<string, () => TopicToBucketWriter>): void {
     const text = encodeBinding(binding).toString("latin1");
     for (const topic of this.#topicsOf(binding)) {
       const key = JSON.stringify([
@@ -225,14 +225,14 @@ export class DocumentBindings {
     return topics.filter(({ name }) => globMatches(topic, name)).map(({ ref }) => ref);
   }
 
-  #open(binding: Binding, topic: TopicRef, key: string): BoundTopic {
+  #open(binding: Binding, topic: TopicRef, key: string): TopicToBucketWriter {
     const { documents, openSession, namespaceName, warn } = this.#parts;
-    return new BoundTopic({
+    return new TopicToBucketWriter({
       ...this.#parts,
       topic,
       group: documentBindingGroupName(binding.name),
       session: openSession(),
-      write: eventWriter({ documents, namespaceName }, binding),
+      write: createEventWriter({ documents, namespaceName }, binding),
       warn: (message) => warn(`Binding "${binding.name}": ${message}`),
       onEnded: () => this.#runner.running.delete(key),
     });

@@ -5,11 +5,11 @@ import { Binary } from "../../../bson/types.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import {
   eventFields,
-  eventVariable,
+  buildEventVariable,
   filterForEvent,
-  payloadDocument,
+  parsePayloadDocument,
   updateForEvent,
-  eventValueLookup,
+  createEventValueLookup,
 } from "./event-values.ts";
 
 function event(payload: string | Uint8Array, meta: Readonly<Record<string, string>> = {}) {
@@ -17,8 +17,8 @@ function event(payload: string | Uint8Array, meta: Readonly<Record<string, strin
   return { ...place, payload: Buffer.from(payload), meta } satisfies DecodedEvent;
 }
 
-const values = eventValueLookup(
-  eventVariable(event('{"n":5,"list":[1],"sly":{"$gt":0}}', { a: "b" })),
+const values = createEventValueLookup(
+  buildEventVariable(event('{"n":5,"list":[1],"sly":{"$gt":0}}', { a: "b" })),
 );
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -55,13 +55,17 @@ test("updateForEvent() omits fields that the event lacks", () => {
 });
 
 test("payloads are documents, other values, text or bytes", () => {
-  const payloadOf = (payload: string | Uint8Array) => eventVariable(event(payload)).get("payload");
+  const payloadOf = (payload: string | Uint8Array) =>
+    buildEventVariable(event(payload)).get("payload");
   assert.equal(payloadOf("5"), 5);
   assert.equal(payloadOf("no json"), "no json");
   assert.deepEqual(payloadOf(Uint8Array.of(255)), new Binary(0, Buffer.of(255)));
-  assert.deepEqual(payloadDocument(event('{"a":1}')), documentOf({ a: 1 }));
-  assert.throws(() => payloadDocument(event("[]")), /Payload of event "e1" must be a JSON object/);
-  assert.throws(() => payloadDocument(event(Uint8Array.of(255))), /it is not UTF-8/);
-  assert.equal(eventVariable(event("1", { partition_key: "k" })).get("key"), "k");
-  assert.deepEqual([...eventVariable(event("1")).keys()], [...eventFields.keys()]);
+  assert.deepEqual(parsePayloadDocument(event('{"a":1}')), documentOf({ a: 1 }));
+  assert.throws(
+    () => parsePayloadDocument(event("[]")),
+    /Payload of event "e1" must be a JSON object/,
+  );
+  assert.throws(() => parsePayloadDocument(event(Uint8Array.of(255))), /it is not UTF-8/);
+  assert.equal(buildEventVariable(event("1", { partition_key: "k" })).get("key"), "k");
+  assert.deepEqual([...buildEventVariable(event("1")).keys()], [...eventFields.keys()]);
 });

@@ -23,7 +23,7 @@ const reference = /^\$\$event\.(.+)$/s;
 const plainBinary = 0;
 
 /** Parses the payload as a document. Throws INVALID_ARGUMENT if it is not a JSON object. */
-export function payloadDocument({ payload, id }: DecodedEvent): BsonDocument {
+export function parsePayloadDocument({ payload, id }: DecodedEvent): BsonDocument {
   const text = textOf(payload);
   if (text === undefined) throw unreadable(id, "it is not UTF-8");
   try {
@@ -34,7 +34,7 @@ export function payloadDocument({ payload, id }: DecodedEvent): BsonDocument {
 }
 
 /** Returns the value of the variable $$event. */
-export function eventVariable(event: DecodedEvent): BsonDocument {
+export function buildEventVariable(event: DecodedEvent): BsonDocument {
   const { id, topic, at, createdAt, meta, priority = 0, partition, offset } = event;
   return new Map<string, BsonValue>([
     ["id", id],
@@ -65,9 +65,9 @@ export const eventFields: ReadonlyMap<string, boolean> = new Map([
 ]);
 
 /** Returns the event's value at a path such as "payload.size", or undefined if there is none. */
-export type EventValues = (path: string) => BsonValue | undefined;
+export type EventValueLookup = (path: string) => BsonValue | undefined;
 
-export function eventValueLookup(event: BsonDocument): EventValues {
+export function createEventValueLookup(event: BsonDocument): EventValueLookup {
   return (path) => {
     let value: BsonValue | undefined = event;
     for (const name of path.split(".")) {
@@ -103,11 +103,11 @@ function unreadable(id: string, state: string): CronosError {
 }
 
 /** Substitutes an event's values into a filter. Throws INVALID_ARGUMENT if a value is missing. */
-export function filterForEvent(filter: BsonDocument, values: EventValues): BsonDocument {
+export function filterForEvent(filter: BsonDocument, values: EventValueLookup): BsonDocument {
   return new Map(Array.from(filter, ([name, value]) => [name, condition(name, value, values)]));
 }
 
-function condition(name: string, value: BsonValue, values: EventValues): BsonValue {
+function condition(name: string, value: BsonValue, values: EventValueLookup): BsonValue {
   // In $expr, $$event is a variable that is resolved when the filter runs.
   if (name === "$expr") return value;
   const path = pathIn(value);
@@ -129,7 +129,7 @@ function condition(name: string, value: BsonValue, values: EventValues): BsonVal
 }
 
 /** Substitutes an event's values into a literal of a filter. Throws if a value is missing. */
-function literal(value: BsonValue, values: EventValues): BsonValue {
+function literal(value: BsonValue, values: EventValueLookup): BsonValue {
   const path = pathIn(value);
   if (path !== undefined) return requiredValueAt(values, path);
   if (isArray(value)) return value.map((each) => literal(each, values));
@@ -143,12 +143,12 @@ function literal(value: BsonValue, values: EventValues): BsonValue {
  */
 export function updateForEvent(
   update: BsonDocument | BsonArray,
-  values: EventValues,
+  values: EventValueLookup,
 ): BsonDocument | BsonArray {
   return isDocument(update) ? filled(update, values) : update;
 }
 
-function filled(document: BsonDocument, values: EventValues): BsonDocument {
+function filled(document: BsonDocument, values: EventValueLookup): BsonDocument {
   const fields = new Map<string, BsonValue>();
   for (const [name, value] of document) {
     const own = filledValue(value, values);
@@ -157,7 +157,7 @@ function filled(document: BsonDocument, values: EventValues): BsonDocument {
   return fields;
 }
 
-function filledValue(value: BsonValue, values: EventValues): BsonValue | undefined {
+function filledValue(value: BsonValue, values: EventValueLookup): BsonValue | undefined {
   const path = pathIn(value);
   if (path !== undefined) return withoutOperators(values(path), path);
   if (isArray(value)) {
@@ -180,7 +180,7 @@ function pathIn(value: BsonValue): string | undefined {
   return typeof value === "string" ? reference.exec(value)?.[1] : undefined;
 }
 
-function requiredValueAt(values: EventValues, path: string): BsonValue {
+function requiredValueAt(values: EventValueLookup, path: string): BsonValue {
   const value = values(path);
   if (value !== undefined) return value;
   throw unwritableEventError(`Event has no $$event.${path}, which the filter needs`);

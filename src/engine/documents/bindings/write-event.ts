@@ -7,11 +7,11 @@ import type { CallContext } from "../../sessions/call-context.ts";
 import type { MaybePromise } from "../documents-api.ts";
 import type { Documents } from "../documents.ts";
 import {
-  eventVariable,
+  buildEventVariable,
   filterForEvent,
-  payloadDocument,
+  parsePayloadDocument,
   updateForEvent,
-  eventValueLookup,
+  createEventValueLookup,
 } from "./event-values.ts";
 
 /**
@@ -25,14 +25,14 @@ const OPERATION_MS_MAX = 20;
 /** The time limit in an interactive transaction, which yields to other requests. */
 const TRANSACTION_MS_MAX = 10_000;
 
-export interface EventWriterParts {
+export interface EventWriterDependencies {
   readonly documents: Pick<Documents, "insert" | "update">;
   /** Returns undefined if the namespace no longer exists. */
   readonly namespaceName: (id: number) => string | undefined;
 }
 
-export function eventWriter(
-  { documents, namespaceName }: EventWriterParts,
+export function createEventWriter(
+  { documents, namespaceName }: EventWriterDependencies,
   { target, update: bound }: Binding,
 ): WriteEvent {
   const { bucket } = target;
@@ -43,11 +43,11 @@ export function eventWriter(
     }
     const context = outer.inNamespace(namespace);
     if (bound === undefined) {
-      const document = encodeDocument(payloadDocument(event));
+      const document = encodeDocument(parsePayloadDocument(event));
       return documents.insert(context, { bucket, documents: [document], isAtomic: true });
     }
-    const variable = eventVariable(event);
-    const values = eventValueLookup(variable);
+    const variable = buildEventVariable(event);
+    const values = createEventValueLookup(variable);
     return documents.update(context, {
       bucket,
       filter: filterForEvent(bound.filter, values),

@@ -12,7 +12,7 @@ import type {
 } from "./bucket-api.ts";
 import type {
   ChangeBatch,
-  DocumentScope,
+  TransactionDocumentSource,
   DocumentSource,
   BucketCursorCall,
 } from "./document-source.ts";
@@ -44,7 +44,10 @@ class BucketCalls {
   }
 }
 
-export function bucketApi<T extends object>(source: DocumentSource, bucket: string): BucketApi<T> {
+export function createBucketApi<T extends object>(
+  source: DocumentSource,
+  bucket: string,
+): BucketApi<T> {
   const calls = new BucketCalls(async (encode) => {
     const { read, ...call } = encode();
     return read(await source.call({ ...call, bucket }));
@@ -61,8 +64,8 @@ export function bucketApi<T extends object>(source: DocumentSource, bucket: stri
   return Object.assign(calls, others) as unknown as BucketApi<T>;
 }
 
-export function bucketScope<T extends object>(
-  source: DocumentScope,
+export function createBucketScope<T extends object>(
+  source: TransactionDocumentSource,
   bucket: string,
 ): BucketScope<T> {
   const calls = new BucketCalls((encode) => {
@@ -108,7 +111,10 @@ function asyncCursor<Row>(source: DocumentSource, call: BucketCursorCall): Found
   return Object.assign(rows, { toArray });
 }
 
-function syncCursor<Row>(source: DocumentScope, call: BucketCursorCall): FoundInTransaction<Row> {
+function syncCursor<Row>(
+  source: TransactionDocumentSource,
+  call: BucketCursorCall,
+): FoundInTransaction<Row> {
   function* read(): Generator<Row, undefined> {
     for (const { documents, isLast } of source.read(call)) {
       for (const document of documents) yield readPlainObject(document) as Row;

@@ -5,13 +5,13 @@ import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents.ts";
 import type { BucketApi, BucketScope } from "./bucket-api.ts";
-import { bucketApi, bucketScope } from "./bucket.ts";
+import { createBucketApi, createBucketScope } from "./bucket.ts";
 import type { DocumentSource } from "./document-source.ts";
 import { BucketCallGuard } from "./bucket-call-guard.ts";
 import { DocumentsInTransaction, LocalDocuments } from "./local-documents.ts";
-import type { LocalDocumentsParts } from "./local-documents.ts";
+import type { LocalDocumentsDependencies } from "./local-documents.ts";
 
-export interface BucketsLibraryParts extends Pick<LocalDocumentsParts, "writes"> {
+export interface BucketsLibraryDependencies extends Pick<LocalDocumentsDependencies, "writes"> {
   readonly documents: Documents;
   readonly openSession: () => Session;
   /** Throws if called from a transaction's function, which must not use the database directly. */
@@ -22,12 +22,12 @@ export interface BucketsLibraryParts extends Pick<LocalDocumentsParts, "writes">
 const SESSIONS_MAX = 1_000;
 
 export class BucketsLibrary {
-  readonly #parts: BucketsLibraryParts;
+  readonly #parts: BucketsLibraryDependencies;
   /** One session for each namespace, so that a program reads its own writes. */
   readonly #contexts = new Map<string, CallContext>();
   readonly #use: BucketCallGuard;
 
-  constructor(parts: BucketsLibraryParts) {
+  constructor(parts: BucketsLibraryDependencies) {
     this.#parts = parts;
     this.#use = new BucketCallGuard(parts.checkOutside);
   }
@@ -38,7 +38,7 @@ export class BucketsLibrary {
       if (this.#contexts.size >= SESSIONS_MAX) this.#contexts.clear();
       return this.#contextIn(namespace);
     });
-    return bucketApi<T>(this.#sourceOf(context), name);
+    return createBucketApi<T>(this.#sourceOf(context), name);
   }
 
   /** Returns a document source for one client, which sees durable data and its own writes. */
@@ -55,7 +55,7 @@ export class BucketsLibrary {
   ): BucketScope<T> {
     const context = this.#contextIn(namespace);
     context.within(tx, () => void context.namespace);
-    return bucketScope<T>(new DocumentsInTransaction({ ...this.#parts, context }, tx), name);
+    return createBucketScope<T>(new DocumentsInTransaction({ ...this.#parts, context }, tx), name);
   }
 
   close(): void {

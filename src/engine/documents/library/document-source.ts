@@ -71,7 +71,7 @@ export interface DocumentSource {
 }
 
 /** The synchronous counterpart of `DocumentSource`, used in a running transaction. */
-export interface DocumentScope {
+export interface TransactionDocumentSource {
   call(call: BucketCall<BucketCallName>): Buffer | undefined;
   read(call: BucketCursorCall): Generator<DocumentBatch, undefined>;
 }

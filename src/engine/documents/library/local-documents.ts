@@ -10,7 +10,7 @@ import type {
   BucketCallName,
   ChangeBatch,
   DocumentBatch,
-  DocumentScope,
+  TransactionDocumentSource,
   DocumentSource,
   BucketCursorCall,
 } from "./document-source.ts";
@@ -25,16 +25,16 @@ const BATCH_CHANGES = 100;
 /** The timeout of one poll for changes, after which the poll is repeated. */
 const WAIT_MS = 60_000;
 
-export interface LocalDocumentsParts extends BucketCallTarget {
+export interface LocalDocumentsDependencies extends BucketCallTarget {
   readonly use: BucketCallGuard;
   /** Returns true if the call writes, and so is subject to the log's backpressure. */
   readonly writes: (call: BucketCall<BucketCallName> | BucketCursorCall) => boolean;
 }
 
 export class LocalDocuments implements DocumentSource {
-  readonly #parts: LocalDocumentsParts;
+  readonly #parts: LocalDocumentsDependencies;
 
-  constructor(parts: LocalDocumentsParts) {
+  constructor(parts: LocalDocumentsDependencies) {
     this.#parts = parts;
   }
 
@@ -83,11 +83,11 @@ export class LocalDocuments implements DocumentSource {
 }
 
 class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
-  readonly #parts: LocalDocumentsParts;
+  readonly #parts: LocalDocumentsDependencies;
   readonly #request: WatchRequest;
   #feed: ChangeFeed | undefined;
 
-  constructor(parts: LocalDocumentsParts, request: WatchRequest) {
+  constructor(parts: LocalDocumentsDependencies, request: WatchRequest) {
     this.#parts = parts;
     this.#request = request;
   }
@@ -144,7 +144,7 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
 }
 
 /** Runs bucket calls synchronously in a running transaction. */
-export class DocumentsInTransaction implements DocumentScope {
+export class DocumentsInTransaction implements TransactionDocumentSource {
   readonly #target: BucketCallTarget;
   readonly #tx: Transaction;
 

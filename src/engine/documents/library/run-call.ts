@@ -22,7 +22,7 @@ import type { Documents } from "../documents.ts";
 import { andThen } from "../maybe-promise.ts";
 import { BucketCallArguments } from "./call-arguments.ts";
 import type { BucketCall, BucketCallName, BucketCursorCall } from "./document-source.ts";
-import { searchVectorsCall, withVectorDefaults } from "./vector-call.ts";
+import { runSearchVectorsCall, withVectorDefaults } from "./vector-call.ts";
 
 /** The document service and the session context in which a call runs. */
 export interface BucketCallTarget {
@@ -82,7 +82,7 @@ const calls: Readonly<Record<BucketCallName, Run>> = {
   findOneAndReplace: (call) => findAndModify(call, call.args.change("document")),
   findOneAndDelete: (call) => findAndModify(call, undefined),
   searchVectors: ({ documents, context, ...call }) => {
-    return searchVectorsCall({ documents, context }, call.args, bucketRequest(call));
+    return runSearchVectorsCall({ documents, context }, call.args, bucketRequest(call));
   },
   createIndex: ({ documents, context, bucket, args }) => {
     const key = args.document("key") ?? nothing;

@@ -3,7 +3,7 @@ import { invalidArgument } from "../../../base/invalid-argument.ts";
 import { bsonTypes, toBsonDouble } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { buildBsonDocument } from "../../../bson/write.ts";
-import { vectorKind } from "../../../models/documents/vector/vector-index.ts";
+import { vectorIndexType } from "../../../models/documents/vector/vector-index.ts";
 import { VECTOR_RESULTS_MAX } from "../../../mql/pipeline/stages/vector-search.ts";
 import { vectorOfValue } from "../../../mql/vector-value.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
@@ -14,7 +14,7 @@ import type { BucketCallArguments } from "./call-arguments.ts";
 
 const LIMIT = 10;
 
-export function searchVectorsCall(
+export function runSearchVectorsCall(
   { documents, context }: { readonly documents: Documents; readonly context: CallContext },
   args: BucketCallArguments,
   request: BucketRequest,
@@ -62,6 +62,6 @@ export function withVectorDefaults(
   key: BsonDocument,
   options: BsonDocument | undefined,
 ): BsonDocument | undefined {
-  if (![...key.values()].includes(vectorKind)) return options;
+  if (![...key.values()].includes(vectorIndexType)) return options;
   return new Map<string, BsonValue>([["distance", "cosine"], ...(options ?? [])]);
 }

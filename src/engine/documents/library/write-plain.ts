@@ -10,7 +10,7 @@
 import { isInt64 } from "../../../base/bigints.ts";
 import { invalidArgument } from "../../../base/invalid-argument.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { DEPTH_MAX } from "../../../bson/read.ts";
+import { BSON_DEPTH_MAX } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
 import { bsonValueOfObject, notBsonValue, builtInTagOf } from "./known-values.ts";
@@ -117,8 +117,8 @@ class ArgumentsWriter {
     if (this.#open.includes(value)) {
       throw this.#refusal(name, undefined, "a value that does not contain itself");
     }
-    if (this.#open.length > DEPTH_MAX) {
-      throw this.#refusal(name, undefined, `at most ${DEPTH_MAX} levels`);
+    if (this.#open.length > BSON_DEPTH_MAX) {
+      throw this.#refusal(name, undefined, `at most ${BSON_DEPTH_MAX} levels`);
     }
     const wasCondition = this.#isCondition;
     this.#isCondition ||= this.#beginsCondition(name);

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { seriesCredentials } from "./series-credentials.ts";
+import { parseSeriesCredentials } from "./series-credentials.ts";
 
 function read(header: string | undefined, parameters: Record<string, string> = {}): string {
-  const found = seriesCredentials(new Map(Object.entries(parameters)), header);
+  const found = parseSeriesCredentials(new Map(Object.entries(parameters)), header);
   switch (found.kind) {
     case "none":
       return "none";
@@ -16,7 +16,7 @@ function read(header: string | undefined, parameters: Record<string, string> = {
   }
 }
 
-test("seriesCredentials reads what clients of 1.x and 1.8 send", () => {
+test("parseSeriesCredentials reads what clients of 1.x and 1.8 send", () => {
   const basic = (text: string): string => `Basic ${Buffer.from(text).toString("base64")}`;
   assert.equal(read(undefined), "none");
   assert.equal(read(basic("ann:a:b")), "ann a:b");

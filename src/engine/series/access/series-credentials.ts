@@ -20,7 +20,7 @@ export type SeriesCredentials =
   | { readonly kind: "key"; readonly key: string };
 
 /** Reads credentials from the URL's parameters, or otherwise from the Authorization header. */
-export function seriesCredentials(
+export function parseSeriesCredentials(
   parameters: ReadonlyMap<string, string>,
   header: string | undefined,
 ): SeriesCredentials {

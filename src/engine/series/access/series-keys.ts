@@ -5,8 +5,8 @@
  */
 import { isError } from "../../../base/any-realm.ts";
 import { sha256 } from "../../../base/sha256.ts";
-import { compilePattern } from "../../../influxql/select/plan/evaluate.ts";
-import type { Definitions } from "../../../models/series/catalog/definitions.ts";
+import { compileCachedRegex } from "../../../influxql/select/plan/evaluate.ts";
+import type { DefinitionStore } from "../../../models/series/catalog/definitions.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -54,7 +54,7 @@ export class SeriesApiKeys {
   readonly #shard: Shard;
   readonly #random: Random;
   readonly #catalog: SeriesModels["catalog"];
-  readonly #keys: Definitions<StoredApiKey>;
+  readonly #keys: DefinitionStore<StoredApiKey>;
   /**
    * A cache of the keys by hash. It is valid while `#version` equals the version of the
    * definitions.
@@ -151,7 +151,7 @@ function hashOf(key: string): string {
 
 function measurementPattern(source: string): MeasurementPattern {
   try {
-    const compiled = compilePattern(source);
+    const compiled = compileCachedRegex(source);
     return { source, matches: (measurement) => compiled.matcher(measurement).find() };
   } catch (error) {
     const reason = isError(error) ? error.message : String(error);

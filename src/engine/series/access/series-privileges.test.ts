@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { measurementsRead, requiredPrivileges } from "./series-privileges.ts";
+import { measurementsReadBy, requiredPrivileges } from "./series-privileges.ts";
 
 function needs(text: string): string {
   const [statement] = parseQuery(text);
@@ -52,11 +52,11 @@ test("requiredPrivileges: a continuous query needs access to its sources and its
   assert.equal(query("h2..k", "h3..m"), "READ h, READ h3, WRITE h2");
 });
 
-test("measurementsRead returns measurements only if the statement names all of them", () => {
+test("measurementsReadBy returns measurements only if the statement names all of them", () => {
   const names = (text: string): string | undefined => {
     const [statement] = parseQuery(text);
     assert.ok(statement !== undefined);
-    return measurementsRead(statement)
+    return measurementsReadBy(statement)
       ?.map(({ name, regex }) => regex?.source ?? name)
       .join(" ");
   };

@@ -58,7 +58,7 @@ export function requiredPrivileges(statement: Statement): readonly RequiredPrivi
  * Returns the databases that the statements access, or undefined if any statement needs an
  * administrator.
  */
-export function databasesOf(
+export function databasesAccessedBy(
   statements: readonly Statement[],
   given: string,
 ): readonly string[] | undefined {
@@ -74,7 +74,7 @@ export function databasesOf(
  * Returns the measurements that a statement reads, or undefined if it is not limited to the
  * measurements that it names.
  */
-export function measurementsRead(statement: Statement): readonly Measurement[] | undefined {
+export function measurementsReadBy(statement: Statement): readonly Measurement[] | undefined {
   switch (statement.kind) {
     case "select":
       return statement.sources.flatMap(measurementsIn);

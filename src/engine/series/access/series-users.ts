@@ -24,7 +24,7 @@ import type { Users } from "../../auth/users.ts";
 
 const noPermissions: SeriesPermissions = Object.freeze({ isAdmin: false, databases: {} });
 
-export interface Grant {
+export interface DatabaseGrant {
   readonly user: string;
   readonly database: string;
   readonly privilege: SeriesPrivilege;
@@ -114,7 +114,7 @@ export class SeriesUsers {
   }
 
   /** Replaces the user's previous grant on this database, as in InfluxDB 1.x. */
-  grant({ user, database, privilege }: Grant): Promise<void> {
+  grant({ user, database, privilege }: DatabaseGrant): Promise<void> {
     return this.#change(user, (before) => {
       const { id } = this.#catalog.requireDatabase(database);
       return withPermissions(before, ({ isAdmin, databases }) => {
@@ -124,7 +124,7 @@ export class SeriesUsers {
   }
 
   /** Revoking READ from ALL PRIVILEGES leaves WRITE, and vice versa. */
-  revoke({ user, database, privilege }: Grant): Promise<void> {
+  revoke({ user, database, privilege }: DatabaseGrant): Promise<void> {
     return this.#change(user, (before) => {
       const { id } = this.#catalog.requireDatabase(database);
       return withPermissions(before, ({ isAdmin, databases }) => {

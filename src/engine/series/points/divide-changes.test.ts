@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SlotMap } from "../../../cluster/slot-map.ts";
-import { splitDeleteByShard, splitOutboxByShard, removalLists } from "./divide-changes.ts";
+import { splitDeleteByShard, splitOutboxByShard, batchPointRemovals } from "./divide-changes.ts";
 
 const one = new SlotMap();
 const moving = one.towards(one.evenlyOver([0, 1]));
@@ -29,7 +29,7 @@ test("splitOutboxByShard() and splitDeleteByShard() send a moving series to both
   }
 });
 
-test("removalLists() bounds the points of a list", () => {
+test("batchPointRemovals() bounds the points of a list", () => {
   const times = new Set(Array.from({ length: 15_000 }, (_, time) => BigInt(time)));
   const points = {
     policyId: 1,
@@ -40,7 +40,7 @@ test("removalLists() bounds the points of a list", () => {
     ]),
   };
   const sizes = Array.from(
-    removalLists(points),
+    batchPointRemovals(points),
     (list) => list.flatMap((each) => each.seriesIds).length,
   );
   assert.deepEqual(sizes, [20_000, 10_000]);

@@ -3,9 +3,9 @@ import type { SlotMap } from "../../../cluster/slot-map.ts";
 import { splitBatch } from "../../../models/series/lines/split-batch.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
-import type { PointsDelete } from "./point-store.ts";
-import type { IndividualPoints } from "./point-views.ts";
-import { seriesSlot } from "./point-calls.ts";
+import type { PointDeleteRequest } from "./point-store.ts";
+import type { PointsBySeriesAndTime } from "./point-views.ts";
+import { seriesHashSlot } from "./point-calls.ts";
 import type { OutboxDelivery } from "./point-calls.ts";
 
 /** The maximum number of points that one outbox entry removes. */
@@ -37,7 +37,7 @@ function partsOf(entry: OutboxEntry, map: SlotMap): (readonly [number, OutboxEnt
       ? map.shards.flatMap((shard) => {
           return [...splitBatch(batch, (id) => (storesSeries(map, shard, id) ? shard : undefined))];
         })
-      : [...splitBatch(batch, (id) => map.ownerOf(seriesSlot(id)))];
+      : [...splitBatch(batch, (id) => map.ownerOf(seriesHashSlot(id)))];
     return parts.map(([shard, part]) => [shard, { kind: "points", batch: part }]);
   }
   return map.shards.flatMap((shard): (readonly [number, OutboxEntry])[] => {
@@ -56,9 +56,9 @@ function partsOf(entry: OutboxEntry, map: SlotMap): (readonly [number, OutboxEnt
 
 /** Splits a delete by shard, into plain data that can be sent to other processes. */
 export function splitDeleteByShard(
-  what: PointsDelete,
+  what: PointDeleteRequest,
   map: SlotMap,
-): (readonly [number, PointsDelete])[] {
+): (readonly [number, PointDeleteRequest])[] {
   return map.shards.flatMap((shard) => {
     const seriesIds = what.seriesIds.filter((id) => storesSeries(map, shard, id));
     const where = what.where && {
@@ -70,7 +70,10 @@ export function splitDeleteByShard(
 }
 
 /** Groups the points to remove by time, in lists that each fit into one outbox entry. */
-export function* removalLists({ times, ...place }: IndividualPoints): Generator<PointRemoval[]> {
+export function* batchPointRemovals({
+  times,
+  ...place
+}: PointsBySeriesAndTime): Generator<PointRemoval[]> {
   let byTime = new Map<bigint, number[]>();
   let count = 0;
   const take = (): PointRemoval[] => {
@@ -90,6 +93,6 @@ export function* removalLists({ times, ...place }: IndividualPoints): Generator<
 }
 
 function storesSeries(map: SlotMap, shard: number, seriesId: number): boolean {
-  const slot = seriesSlot(seriesId);
+  const slot = seriesHashSlot(seriesId);
   return map.ownerOf(slot) === shard || map.sourceOf(slot) === shard;
 }

@@ -1,19 +1,19 @@
 /** Implements `PointStore` on this shard's own storage. */
 import { unlimitedMemory } from "../../../influxql/memory-account.ts";
-import { addConditionSlots } from "../../../influxql/select/plan/collect-slots.ts";
-import { bindMeasurement, fieldFinder } from "../../../influxql/select/plan/groups.ts";
+import { addConditionInputColumns } from "../../../influxql/select/plan/collect-slots.ts";
+import { bindMeasurement, createFieldFinder } from "../../../influxql/select/plan/groups.ts";
 import { Pacer } from "../../../influxql/select/plan/pacer.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
-import type { ValueSlot } from "../../../influxql/select/plan/plan.ts";
-import { Points } from "../../../influxql/select/plan/points.ts";
-import { compileFilter, reduceForTags } from "../../../influxql/select/plan/predicate.ts";
+import type { InputColumn } from "../../../influxql/select/plan/plan.ts";
+import { QueryPointBatch } from "../../../influxql/select/plan/points.ts";
+import { compileFilter, evaluateTagComparisons } from "../../../influxql/select/plan/predicate.ts";
 import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { DeleteCondition } from "../../../models/series/points/deleter.ts";
-import type { DroppedPoints } from "../../../models/series/points/drop-markers.ts";
+import type { PointDropScope } from "../../../models/series/points/drop-markers.ts";
 import { logPointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { SeriesStorage } from "../../../models/series/points/storage.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -22,11 +22,11 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type {
   EmptySeriesRequest,
   FieldCondition,
-  PointsDelete,
+  PointDeleteRequest,
   PointStore,
 } from "./point-store.ts";
 import { handlePointViewRequest, rangeOfTimes } from "./point-views.ts";
-import type { PointViews, IndividualPoints } from "./point-views.ts";
+import type { ShardPointViews, PointsBySeriesAndTime } from "./point-views.ts";
 
 /** The number of series that seriesIn() reads before it yields to the event loop. */
 const SERIES_PER_TICK = 256;
@@ -51,7 +51,7 @@ export class LocalPointStore implements PointStore {
     this.#storage.write(tx, batch);
   }
 
-  drop(tx: Transaction, what: DroppedPoints): void {
+  drop(tx: Transaction, what: PointDropScope): void {
     this.#storage.drop(tx, what);
   }
 
@@ -59,7 +59,7 @@ export class LocalPointStore implements PointStore {
     return this.#storage.seal();
   }
 
-  async delete({ where, ...what }: PointsDelete): Promise<void> {
+  async delete({ where, ...what }: PointDeleteRequest): Promise<void> {
     await this.#storage.deletePoints({ ...what, where: where && deleteCondition(where) });
   }
 
@@ -82,7 +82,7 @@ export class LocalPointStore implements PointStore {
    * Deletes individual points, and records in the log which of them existed. Pass `isNoted` to skip
    * the recording when the meta shard's log already lists them.
    */
-  async retract({ times, ...place }: IndividualPoints, isNoted = false): Promise<void> {
+  async retract({ times, ...place }: PointsBySeriesAndTime, isNoted = false): Promise<void> {
     /** The series ids that the current operation has removed, by time. */
     const removed = new Map<bigint, number[]>();
     const matches = (batch: PointBatch, seriesId: number): Uint8Array => {
@@ -127,7 +127,7 @@ export class LocalPointStore implements PointStore {
     return this.#shard.execute((tx) => operation(tx, this.#storage.windows(policyId)));
   }
 
-  async views(pace: PacingContext): Promise<PointViews> {
+  async views(pace: PacingContext): Promise<ShardPointViews> {
     const view = this.#storage.view();
     const reading = { view, pacer: new Pacer(pace), memory: unlimitedMemory };
     return {
@@ -144,18 +144,21 @@ function deleteCondition({ condition, fields, tags }: FieldCondition): DeleteCon
     fields: new Map(fields.map(({ name, type }) => [name, fieldTypeName(type)])),
     tags: new Set<string>(),
   };
-  const slots: ValueSlot[] = [];
-  addConditionSlots(slots, condition);
+  const slots: InputColumn[] = [];
+  addConditionInputColumns(slots, condition);
   const binding = bindMeasurement({ fields, columns }, slots);
-  const find = fieldFinder(slots, columns);
+  const find = createFieldFinder(slots, columns);
   const isField = (name: string): boolean => columns.fields.has(name);
   return {
     fieldIds: binding.fieldIds,
     matches: (batch, seriesId) => {
       const own = new Map(tags.get(seriesId));
-      const rest = reduceForTags(condition, { isField, tag: (name) => own.get(name) ?? "" });
+      const rest = evaluateTagComparisons(condition, {
+        isField,
+        tag: (name) => own.get(name) ?? "",
+      });
       if (typeof rest === "boolean") return new Uint8Array(batch.count).fill(rest ? 1 : 0);
-      return compileFilter(rest, find)(new Points(batch, binding, []));
+      return compileFilter(rest, find)(new QueryPointBatch(batch, binding, []));
     },
   };
 }

@@ -4,7 +4,7 @@ import { pointPerHost, SeriesShards } from "../../../../test/support/sharded-ser
 
 const count = "SELECT count(v) FROM m";
 
-test("Outbox has the points of a transaction only if it commits", async (t) => {
+test("PointOutbox has the points of a transaction only if it commits", async (t) => {
   const series = await SeriesShards.start(t);
   const write = (second: number, end: () => void): Promise<void> => {
     const done = series.engine.transact((tx) => {
@@ -22,7 +22,7 @@ test("Outbox has the points of a transaction only if it commits", async (t) => {
   assert.ok(series.engine.seriesModels.spread.outbox.isEmpty);
 });
 
-test("Outbox keeps points for a shard that is down, through a power loss", async (t) => {
+test("PointOutbox keeps points for a shard that is down, through a power loss", async (t) => {
   const series = await SeriesShards.start(t);
   const { all } = series;
   all.kill(1);

@@ -41,7 +41,7 @@ interface Waiter {
   reject(error: unknown): void;
 }
 
-export class Outbox {
+export class PointOutbox {
   readonly #shard: Shard;
   readonly #clock: Clock;
   #deliver: DeliverOutboxEntries | undefined;

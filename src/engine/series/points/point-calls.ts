@@ -7,13 +7,13 @@ import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { ExportedBatch, ExportRequest } from "../../../models/series/points/export-points.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
-import type { EmptySeriesRequest, PointsDelete } from "./point-store.ts";
+import type { EmptySeriesRequest, PointDeleteRequest } from "./point-store.ts";
 import type { PointViewMethod } from "./point-views.ts";
 
 /** The key of an outbox entry, and one shard's part of that entry. */
 export type OutboxDelivery = readonly [key: Key, entry: OutboxEntry];
 
-export interface PointCalls {
+export interface PointShardCalls {
   /**
    * Applies the entries that the shard does not have yet, and resolves when they are durable. The
    * result is the reason why the shard refuses new points, if it does. No entry of the outbox has a
@@ -25,7 +25,7 @@ export interface PointCalls {
   /**
    * delete(), seal(), windows(), seriesIn() and empty() forward to the called shard's `PointStore`.
    */
-  delete(what: PointsDelete): void;
+  delete(what: PointDeleteRequest): void;
   seal(): void;
   windows(policyId: number | undefined): readonly WindowId[];
   seriesIn(at: WindowId): Uint32Array;
@@ -41,9 +41,9 @@ export interface PointCalls {
   release(view: number): void;
 }
 
-export interface PointLinks {
+export interface PointShardLinks {
   readonly links: Links;
-  readonly service: LinkService<PointCalls>;
+  readonly service: LinkService<PointShardCalls>;
 }
 
 const SLOT_BITS = Math.log2(SLOT_COUNT);
@@ -53,7 +53,7 @@ const SLOT_BITS = Math.log2(SLOT_COUNT);
  */
 const GOLDEN = 0x9e3779b9;
 
-export function seriesSlot(seriesId: number): number {
+export function seriesHashSlot(seriesId: number): number {
   return Math.imul(seriesId, GOLDEN) >>> (32 - SLOT_BITS);
 }
 
@@ -62,6 +62,6 @@ export function seriesSlot(seriesId: number): number {
  * which still has all points.
  */
 export function shardToReadSeries(map: SlotMap, seriesId: number): number {
-  const slot = seriesSlot(seriesId);
+  const slot = seriesHashSlot(seriesId);
   return map.sourceOf(slot) ?? map.ownerOf(slot);
 }

@@ -7,11 +7,11 @@ import type { FieldInfo, Tags } from "../../../influxql/select-data.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import type { DroppedPoints } from "../../../models/series/points/drop-markers.ts";
+import type { PointDropScope } from "../../../models/series/points/drop-markers.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { PointViews, IndividualPoints } from "./point-views.ts";
+import type { ShardPointViews, PointsBySeriesAndTime } from "./point-views.ts";
 
-export interface PointsDelete {
+export interface PointDeleteRequest {
   readonly policyId: number;
   readonly seriesIds: Uint32Array;
   /** The inclusive time range, in Unix nanoseconds. */
@@ -46,16 +46,16 @@ export interface PointStore {
   room(): Promise<void> | undefined;
   /** write(), drop(), seal(), delete() and windows() are documented on `SeriesStorage`. */
   write(tx: Transaction, batch: WriteBatch): void;
-  drop(tx: Transaction, what: DroppedPoints): void;
+  drop(tx: Transaction, what: PointDropScope): void;
   seal(): Promise<void>;
-  delete(what: PointsDelete): Promise<void>;
+  delete(what: PointDeleteRequest): Promise<void>;
   windows(policyId?: number): Promise<readonly WindowId[]>;
   /** Returns the ids of the series that have blocks in the window, in ascending order. */
   seriesIn(at: WindowId): Promise<Uint32Array>;
   /**
    * Deletes individual points, and records in the log which of them existed. See removal-note.ts.
    */
-  retract(points: IndividualPoints): Promise<void>;
+  retract(points: PointsBySeriesAndTime): Promise<void>;
   /**
    * Finds the empty series, and runs an operation during which they are still empty. Resolves when
    * the operation is durable.
@@ -69,5 +69,5 @@ export interface PointStore {
     operation: (tx: Transaction, windows: readonly WindowId[]) => void,
   ): Promise<void>;
   /** Opens snapshots that include all writes acknowledged so far. */
-  views(pace: PacingContext): Promise<PointViews>;
+  views(pace: PacingContext): Promise<ShardPointViews>;
 }

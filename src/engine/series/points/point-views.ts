@@ -3,8 +3,15 @@
  * replies are plain data, so that they can be sent between processes.
  */
 import { must } from "../../../base/assert.ts";
-import type { FoldRequest, PointShards, ScanRequest } from "../../../influxql/point-shards.ts";
-import { foldGroups, scanSeries } from "../../../influxql/select/run/read-for-query.ts";
+import type {
+  PartialAggregateRequest,
+  PointShards,
+  ScanRequest,
+} from "../../../influxql/point-shards.ts";
+import {
+  computePartialAggregates,
+  scanSeries,
+} from "../../../influxql/select/run/read-for-query.ts";
 import type { ShardReadContext } from "../../../influxql/select/run/read-for-query.ts";
 import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import type { ScanRange } from "../../../models/series/columns/series-scan.ts";
@@ -24,7 +31,7 @@ interface SomeSeries {
 /** Sets of timestamps, by series id. */
 export type SeriesTimeSets = ReadonlyMap<number, ReadonlySet<bigint>>;
 
-export interface IndividualPoints {
+export interface PointsBySeriesAndTime {
   readonly policyId: number;
   readonly measurementId: number;
   readonly times: SeriesTimeSets;
@@ -32,7 +39,8 @@ export interface IndividualPoints {
 
 export const pointViewHandlers = {
   scan: (request: ScanRequest, reading: PointViewContext) => scanSeries(request, reading),
-  fold: (request: FoldRequest, reading: PointViewContext) => foldGroups(request, reading),
+  fold: (request: PartialAggregateRequest, reading: PointViewContext) =>
+    computePartialAggregates(request, reading),
 
   export: async (request: ExportRequest, { view }: PointViewContext) => exportPoints(view, request),
 
@@ -79,7 +87,7 @@ export const pointViewHandlers = {
   },
 
   /** Returns the requested points that exist. */
-  async stored({ times, ...place }: IndividualPoints, { view, pacer }: PointViewContext) {
+  async stored({ times, ...place }: PointsBySeriesAndTime, { view, pacer }: PointViewContext) {
     const found = new Map<number, Set<bigint>>();
     for (const [seriesId, wanted] of times) {
       const stored = new Set<bigint>();
@@ -104,7 +112,7 @@ export type PointViewReply<Name extends PointViewMethod> = Awaited<
   ReturnType<(typeof pointViewHandlers)[Name]>
 >;
 
-export interface PointViews {
+export interface ShardPointViews {
   readonly shards: readonly number[];
   readonly shardOf: (seriesId: number) => number;
   ask<Name extends PointViewMethod>(
@@ -125,7 +133,7 @@ export function handlePointViewRequest<Name extends PointViewMethod>(
 
 /** Groups series by shard, and calls `ask` for all these shards concurrently. */
 export function callOwningShards<T>(
-  { shardOf }: Pick<PointViews, "shardOf">,
+  { shardOf }: Pick<ShardPointViews, "shardOf">,
   seriesIds: Iterable<number>,
   ask: (shard: number, own: Uint32Array) => Promise<T>,
 ): Promise<T[]> {
@@ -136,8 +144,8 @@ export function callOwningShards<T>(
 
 /** Returns the given points that exist on any shard, and releases the views. */
 export async function findStoredPoints(
-  views: PointViews,
-  points: IndividualPoints,
+  views: ShardPointViews,
+  points: PointsBySeriesAndTime,
 ): Promise<SeriesTimeSets> {
   const asking = callOwningShards(views, points.times.keys(), (shard, ids) => {
     const times = new Map(Array.from(ids, (id) => [id, must(points.times.get(id))]));
@@ -147,7 +155,7 @@ export async function findStoredPoints(
   return new Map(found.flatMap((own) => Array.from(own)));
 }
 
-export function pointShardsOf(views: PointViews): PointShards {
+export function pointShardsOf(views: ShardPointViews): PointShards {
   return {
     shardOf: views.shardOf,
     scan: (shard, request) => views.ask(shard, "scan", request),

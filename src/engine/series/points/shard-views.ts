@@ -2,9 +2,9 @@
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { LinkService } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
-import type { PointViewReply, PointViews } from "./point-views.ts";
+import type { PointViewReply, ShardPointViews } from "./point-views.ts";
 import { shardToReadSeries } from "./point-calls.ts";
-import type { PointCalls } from "./point-calls.ts";
+import type { PointShardCalls } from "./point-calls.ts";
 
 interface WantedViews {
   readonly map: SlotMap;
@@ -15,9 +15,9 @@ interface WantedViews {
 }
 
 export async function openShardPointViews(
-  service: LinkService<PointCalls>,
+  service: LinkService<PointShardCalls>,
   { map, view, signal }: WantedViews,
-): Promise<PointViews> {
+): Promise<ShardPointViews> {
   signal.throwIfAborted();
   const waiting = new Set<(reason: unknown) => void>();
   // All calls share one abort listener, because hundreds may be in flight.
@@ -52,7 +52,7 @@ export async function openShardPointViews(
 }
 
 /** Rejects as soon as the signal is aborted, so that a killed query does not wait for a shard. */
-export function unlessAborted<T>(work: Promise<T>, signal: CancelSignal): Promise<T> {
+export function rejectOnAbort<T>(work: Promise<T>, signal: CancelSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(signal.reason);
     if (signal.aborted) abort();

@@ -14,10 +14,10 @@ import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import { jsonBytes } from "../../../models/series/catalog/catalog-rows.ts";
 import type { WindowId } from "../../../models/series/catalog/rows.ts";
-import { windowStart } from "../../../models/series/catalog/series-time.ts";
+import { windowStartOfSeconds } from "../../../models/series/catalog/series-time.ts";
 import { unionIds } from "../../../models/series/index/series-ids.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import type { DroppedPoints } from "../../../models/series/points/drop-markers.ts";
+import type { PointDropScope } from "../../../models/series/points/drop-markers.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -25,14 +25,14 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../common/all-settled-or-throw.ts";
 import { SerialQueue } from "../../common/serial-queue.ts";
 import { decodeSlotMap, pointsMapKey } from "../../layout/rows.ts";
-import type { EmptySeriesRequest, PointsDelete, PointStore } from "./point-store.ts";
+import type { EmptySeriesRequest, PointDeleteRequest, PointStore } from "./point-store.ts";
 import { callOwningShards, findStoredPoints } from "./point-views.ts";
-import type { PointViews, IndividualPoints } from "./point-views.ts";
-import { splitDeleteByShard, splitOutboxByShard, removalLists } from "./divide-changes.ts";
-import { Outbox } from "./outbox.ts";
+import type { ShardPointViews, PointsBySeriesAndTime } from "./point-views.ts";
+import { splitDeleteByShard, splitOutboxByShard, batchPointRemovals } from "./divide-changes.ts";
+import { PointOutbox } from "./outbox.ts";
 import { shardToReadSeries } from "./point-calls.ts";
-import type { OutboxDelivery, PointCalls, PointLinks } from "./point-calls.ts";
-import { openShardPointViews, unlessAborted } from "./shard-views.ts";
+import type { OutboxDelivery, PointShardCalls, PointShardLinks } from "./point-calls.ts";
+import { openShardPointViews, rejectOnAbort } from "./shard-views.ts";
 
 /** The interval at which a shard that refuses points is polled. */
 const ASK_AGAIN_MS = 1_000;
@@ -45,7 +45,7 @@ interface ConcurrentWrites {
 
 export class ShardedPointStore implements PointStore {
   readonly isSpread = true;
-  readonly outbox: Outbox;
+  readonly outbox: PointOutbox;
   /**
    * Serializes deletes with the copying of points to a new owner shard, so that copying cannot
    * restore points that were deleted after it read them.
@@ -59,8 +59,8 @@ export class ShardedPointStore implements PointStore {
   readonly #shard: Shard;
   readonly #local: PointStore;
   readonly #clock: Clock;
-  readonly #linked: Promise<PointLinks>;
-  #link: (links: PointLinks | Promise<never>) => void = () => {};
+  readonly #linked: Promise<PointShardLinks>;
+  #link: (links: PointShardLinks | Promise<never>) => void = () => {};
   #map: SlotMap;
   /** The writes in flight that bypass the outbox. */
   readonly #direct = new Set<Promise<unknown>>();
@@ -76,7 +76,7 @@ export class ShardedPointStore implements PointStore {
     this.#local = own;
     this.#clock = clock;
     this.#map = decodeSlotMap(shard.tip.get(pointsMapKey));
-    this.outbox = new Outbox(shard, clock);
+    this.outbox = new PointOutbox(shard, clock);
     this.#linked = new Promise((resolve) => (this.#link = resolve));
     shard.attach({
       rebuild: (view: ReadView) => (this.#map = decodeSlotMap(view.get(pointsMapKey))),
@@ -92,7 +92,7 @@ export class ShardedPointStore implements PointStore {
   }
 
   /** Connects to the shards and starts delivery. Calls that need the shards wait until then. */
-  link(links: PointLinks): void {
+  link(links: PointShardLinks): void {
     this.#link(links);
     this.outbox.start((entries, end) => this.#deliver(entries, end));
   }
@@ -100,7 +100,7 @@ export class ShardedPointStore implements PointStore {
   /**
    * Like link(), but for a follower. Its reads do not see the entries that are still in the outbox.
    */
-  readThrough(links: PointLinks): void {
+  readThrough(links: PointShardLinks): void {
     this.#isFollower = true;
     this.#link(links);
   }
@@ -139,7 +139,7 @@ export class ShardedPointStore implements PointStore {
    * Resolves with the call interface when the shards are up. Throws if a shard does not start in
    * time.
    */
-  async whenReachable(shards = this.#map.shards): Promise<LinkService<PointCalls>> {
+  async whenReachable(shards = this.#map.shards): Promise<LinkService<PointShardCalls>> {
     const { links, service } = await this.#linked;
     for (const shard of shards) {
       await links.whenUp(shard);
@@ -165,7 +165,7 @@ export class ShardedPointStore implements PointStore {
     this.outbox.add(tx, { kind: "points", batch });
   }
 
-  drop(tx: Transaction, dropped: DroppedPoints): void {
+  drop(tx: Transaction, dropped: PointDropScope): void {
     if (dropped.seriesIds?.length !== 0) this.outbox.add(tx, { kind: "drop", dropped });
   }
 
@@ -173,7 +173,7 @@ export class ShardedPointStore implements PointStore {
     await this.#askAll((service, shard) => service.call(shard, "seal"));
   }
 
-  delete(what: PointsDelete): Promise<void> {
+  delete(what: PointDeleteRequest): Promise<void> {
     const { where, seriesIds } = what;
     return this.deleteAndCopyQueue.run(async () => {
       let calls: Promise<void>[] | undefined;
@@ -208,12 +208,12 @@ export class ShardedPointStore implements PointStore {
     return unionIds(await this.#askAll((service, shard) => service.call(shard, "seriesIn", at)));
   }
 
-  async retract(points: IndividualPoints): Promise<void> {
+  async retract(points: PointsBySeriesAndTime): Promise<void> {
     const times = await findStoredPoints(
       await this.views(createPacingContext(this.#clock)),
       points,
     );
-    for (const removals of removalLists({ ...points, times })) {
+    for (const removals of batchPointRemovals({ ...points, times })) {
       // Delete locally if only one shard is left by now, because the outbox must then stay empty.
       if (!this.isInUse) return this.#local.retract(points);
       await this.#shard.execute((tx) => {
@@ -253,8 +253,8 @@ export class ShardedPointStore implements PointStore {
     });
   }
 
-  async views({ signal }: PacingContext): Promise<PointViews> {
-    const service = await unlessAborted(this.#drainedAndReached(), signal);
+  async views({ signal }: PacingContext): Promise<ShardPointViews> {
+    const service = await rejectOnAbort(this.#drainedAndReached(), signal);
     return openShardPointViews(service, { map: this.#map, view: ++this.#lastView, signal });
   }
 
@@ -263,13 +263,13 @@ export class ShardedPointStore implements PointStore {
    * rely on the current slot map: if it changes, the requests to drop moved points travel over the
    * same links, and so arrive later.
    */
-  async #drainedAndReached(): Promise<LinkService<PointCalls>> {
+  async #drainedAndReached(): Promise<LinkService<PointShardCalls>> {
     if (!this.#isFollower) await this.outbox.drained();
     return this.whenReachable();
   }
 
   async #askAll<T>(
-    ask: (service: LinkService<PointCalls>, shard: number) => Promise<T>,
+    ask: (service: LinkService<PointShardCalls>, shard: number) => Promise<T>,
   ): Promise<T[]> {
     const service = await this.#drainedAndReached();
     return Promise.all(this.#map.shards.map((shard) => ask(service, shard)));
@@ -323,7 +323,10 @@ function note({ series, windows }: ConcurrentWrites, batch: WriteBatch): void {
   const { policyId, windowHours } = batch;
   for (let row = 0; row < batch.rows; row++) {
     series.add(batch.seriesIds[row] as number);
-    const window = { policyId, startHour: windowStart(batch.seconds[row] as number, windowHours) };
+    const window = {
+      policyId,
+      startHour: windowStartOfSeconds(batch.seconds[row] as number, windowHours),
+    };
     windows.set(nameOf(window), window);
   }
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { goDuration, shortGoDuration } from "./go-duration.ts";
+import { formatGoDuration, formatShortGoDuration } from "./go-duration.ts";
 
-test("goDuration() writes hours, minutes and seconds, or one small unit", () => {
+test("formatGoDuration() writes hours, minutes and seconds, or one small unit", () => {
   const cases: readonly (readonly [bigint, string])[] = [
     [0n, "0s"],
     [37_000n, "37µs"],
@@ -11,10 +11,10 @@ test("goDuration() writes hours, minutes and seconds, or one small unit", () => 
     [604_800_000_000_000n, "168h0m0s"],
     [-1_000_000_000n, "-1s"],
   ];
-  for (const [ns, text] of cases) assert.equal(goDuration(ns), text);
+  for (const [ns, text] of cases) assert.equal(formatGoDuration(ns), text);
 });
 
-test("shortGoDuration() truncates to a whole unit", () => {
-  assert.equal(shortGoDuration(63_500_000_000n), "1m3s");
-  assert.equal(shortGoDuration(1_234_567n), "1ms");
+test("formatShortGoDuration() truncates to a whole unit", () => {
+  assert.equal(formatShortGoDuration(63_500_000_000n), "1m3s");
+  assert.equal(formatShortGoDuration(1_234_567n), "1ms");
 });

@@ -2,8 +2,8 @@
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 
 /** Formats a duration, for example as "168h0m0s", "1m3.5s", "12ms", "37µs" or "0s". */
-export function goDuration(ns: bigint): string {
-  if (ns < 0n) return `-${goDuration(-ns)}`;
+export function formatGoDuration(ns: bigint): string {
+  if (ns < 0n) return `-${formatGoDuration(-ns)}`;
   if (ns === 0n) return "0s";
   if (ns < 1000n) return `${ns}ns`;
   if (ns < 1_000_000n) return `${decimal(ns, 3)}µs`;
@@ -14,10 +14,10 @@ export function goDuration(ns: bigint): string {
   return minutes < 60n ? `${minutes}m${seconds}` : `${minutes / 60n}h${minutes % 60n}m${seconds}`;
 }
 
-/** Like goDuration(), but truncated to whole seconds, milliseconds or microseconds. */
-export function shortGoDuration(ns: bigint): string {
+/** Like formatGoDuration(), but truncated to whole seconds, milliseconds or microseconds. */
+export function formatShortGoDuration(ns: bigint): string {
   const unit = [SECOND_NS, 1_000_000n, 1000n].find((each) => ns >= each) ?? 1n;
-  return goDuration(ns - (ns % unit));
+  return formatGoDuration(ns - (ns % unit));
 }
 
 /** Formats `value` / 10^digits without trailing zeros. */

@@ -1,14 +1,14 @@
 /** Implements SELECT … INTO by converting result rows to line protocol and writing them. */
 import type { Expression, SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
-import type { NamedGroup, SeriesChunk, Value } from "../../../influxql/result.ts";
+import type { GroupNameAndTags, SeriesChunk, Value } from "../../../influxql/result.ts";
 import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
 import { isTopOrBottom } from "../../../influxql/functions/function-traits.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
 import { escapeTag } from "../../../models/series/index/series-tags.ts";
 import type { ResultSeries } from "./query-result.ts";
-import { fieldText } from "./line-format.ts";
-import { seriesKey } from "../../../models/series/lines/series-key.ts";
+import { formatLineFieldValue } from "./line-format.ts";
+import { formatSeriesKey } from "../../../models/series/lines/series-key.ts";
 
 /** Writes line protocol. If points are rejected, resolves with InfluxDB 1.x's error message. */
 export type WriteLines = (request: {
@@ -45,7 +45,7 @@ export async function writeSelectInto(
     message ??= report.message;
   };
   for await (const chunk of chunks) {
-    for (const line of linesForTarget(chunk, into, tagColumns)) {
+    for (const line of chunkToTargetLines(chunk, into, tagColumns)) {
       lines.push(line);
       length += line.length;
       if (length >= BULK_CHARACTERS) await flush();
@@ -56,29 +56,29 @@ export async function writeSelectInto(
 }
 
 /** Converts the rows of a chunk to lines. Rows without any value are skipped. */
-export function linesForTarget(
+export function chunkToTargetLines(
   chunk: SeriesChunk,
   target: IntoTarget,
   tagColumns: ReadonlySet<string>,
 ): string[] {
   const name = targetMeasurementName(chunk, target);
-  const head = seriesKey(name, chunk.tags);
+  const head = formatSeriesKey(name, chunk.tags);
   const lines: string[] = [];
   for (const row of chunk.rows) {
     const fields: string[] = [];
     for (const [at, column] of chunk.columns.entries()) {
       const value = row[at] ?? null;
       if (at === 0 || value === null || tagColumns.has(column)) continue;
-      fields.push(`${escapeTag(column)}=${fieldText(value, chunk.types[at])}`);
+      fields.push(`${escapeTag(column)}=${formatLineFieldValue(value, chunk.types[at])}`);
     }
     const hasOwnTags = tagColumns.size > 0;
-    const series = hasOwnTags ? seriesKey(name, tagsOfRow(chunk, row, tagColumns)) : head;
+    const series = hasOwnTags ? formatSeriesKey(name, tagsOfRow(chunk, row, tagColumns)) : head;
     if (fields.length > 0) lines.push(`${series} ${fields.join(",")} ${row[0]}`);
   }
   return lines;
 }
 
-/** Returns the tags of the point that linesForTarget() writes for a row. */
+/** Returns the tags of the point that chunkToTargetLines() writes for a row. */
 export function tagsOfRow(
   chunk: SeriesChunk,
   row: readonly Value[],
@@ -97,7 +97,10 @@ function becomesTag({ columns, types }: SeriesChunk, at: number): boolean {
 }
 
 /** Returns the name of the measurement that a group's rows are written to. */
-export function targetMeasurementName({ name, tags }: NamedGroup, target: IntoTarget): string {
+export function targetMeasurementName(
+  { name, tags }: GroupNameAndTags,
+  target: IntoTarget,
+): string {
   const { splitBy } = target;
   if (target.isSameName) return name;
   if (splitBy === undefined) return target.name;

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode } from "../../../../test/support/test-shard.ts";
-import { encodedPoints, linesOfPoints } from "./point-lines.ts";
+import { encodeLineProtocol, pointsToLineProtocol } from "./point-lines.ts";
 import type { Point } from "./point-lines.ts";
 
 function cpu(time: number): Point {
   return { measurement: "cpu", tags: { host: "ä" }, fields: { v: time }, time };
 }
 
-test("encodedPoints() encodes few and many points, and yields to the event loop", async () => {
+test("encodeLineProtocol() encodes few and many points, and yields to the event loop", async () => {
   for (const count of [0, 1, 2000, 2001, 50_000]) {
     const points = Array.from({ length: count }, (_, time) => cpu(time));
-    const expected = linesOfPoints(points);
+    const expected = pointsToLineProtocol(points);
     let turns = 0;
     let isDone = false;
     const countTurns = (): void => {
@@ -19,7 +19,7 @@ test("encodedPoints() encodes few and many points, and yields to the event loop"
       if (!isDone) setImmediate(countTurns);
     };
     setImmediate(countTurns);
-    const encoded = encodedPoints(points);
+    const encoded = encodeLineProtocol(points);
     points.length = 0;
     assert.equal(
       Buffer.from(await encoded)
@@ -32,8 +32,8 @@ test("encodedPoints() encodes few and many points, and yields to the event loop"
   }
 });
 
-test("encodedPoints() refuses all points when one of many cannot be written", async () => {
+test("encodeLineProtocol() refuses all points when one of many cannot be written", async () => {
   const points = Array.from({ length: 5000 }, (_, time) => cpu(time));
   points.push({ ...cpu(1), fields: {} });
-  await assert.rejects(encodedPoints(points), hasCode("INVALID_ARGUMENT"));
+  await assert.rejects(encodeLineProtocol(points), hasCode("INVALID_ARGUMENT"));
 });

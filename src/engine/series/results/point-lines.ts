@@ -2,7 +2,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import { stringifyIfNumber } from "../../../base/number-text.ts";
 import { onNextTick } from "../../../ports/machine-time.ts";
-import { seriesKey } from "../../../models/series/lines/series-key.ts";
+import { formatSeriesKey } from "../../../models/series/lines/series-key.ts";
 
 /** The number of points to encode before yielding: a few milliseconds of work. */
 const sliceMax = 2000;
@@ -31,21 +31,21 @@ export interface Point {
  * Returns line protocol with nanosecond timestamps. Throws INVALID_ARGUMENT if a point cannot be
  * represented.
  */
-export function linesOfPoints(points: readonly Point[]): string {
+export function pointsToLineProtocol(points: readonly Point[]): string {
   return points.map(lineOf).join("\n");
 }
 
 /**
- * Like linesOfPoints(), but returns bytes, and yields to the event loop while it encodes many
- * points.
+ * Like pointsToLineProtocol(), but returns bytes, and yields to the event loop while it encodes
+ * many points.
  */
-export async function encodedPoints(points: readonly Point[]): Promise<Uint8Array> {
-  if (points.length <= sliceMax) return Buffer.from(linesOfPoints(points));
+export async function encodeLineProtocol(points: readonly Point[]): Promise<Uint8Array> {
+  if (points.length <= sliceMax) return Buffer.from(pointsToLineProtocol(points));
   // Copy the array, because a caller that does not await the write may reuse it.
   const all = [...points];
   const pieces: Buffer[] = [];
   for (let at = 0; at < all.length; at += sliceMax) {
-    pieces.push(Buffer.from(`${linesOfPoints(all.slice(at, at + sliceMax))}\n`));
+    pieces.push(Buffer.from(`${pointsToLineProtocol(all.slice(at, at + sliceMax))}\n`));
     await new Promise<void>((resolve) => onNextTick(resolve));
   }
   const bytes = Buffer.allocUnsafe(pieces.reduce((sum, { length }) => sum + length, 0));
@@ -61,11 +61,11 @@ function lineOf({ measurement, tags = {}, fields, time }: Point): string {
   const pairs = Object.entries(tags).map(([key, given]) => {
     const value = stringifyIfNumber(given);
     if (typeof value !== "string") throw refused("tag value", value, "a string or a number");
-    return [value === "" ? key : checkedName("tag key", key), value] as const;
+    return [value === "" ? key : requireNonEmptyName("tag key", key), value] as const;
   });
-  const key = seriesKey(checkedName("measurement", measurement), pairs);
+  const key = formatSeriesKey(requireNonEmptyName("measurement", measurement), pairs);
   const texts = Object.entries(fields).map(([name, value]) => {
-    return `${fieldKey(name)}=${formatPointValue(name, value)}`;
+    return `${checkAndEscapeFieldName(name)}=${formatPointValue(name, value)}`;
   });
   if (texts.length === 0) throw refused("fields", "", "at least one");
   return `${key} ${texts.join(",")}${time === undefined ? "" : ` ${timeText(time)}`}`;
@@ -103,7 +103,7 @@ function timeText(time: number | bigint): string {
 }
 
 /** Returns `text`, or throws INVALID_ARGUMENT if it is not a non-empty string. */
-export function checkedName(what: string, text: string): string {
+export function requireNonEmptyName(what: string, text: string): string {
   if (typeof text === "string" && text !== "") return text;
   throw refused(what, text, "a non-empty string");
 }
@@ -112,7 +112,7 @@ export function checkedName(what: string, text: string): string {
  * Escapes a field name for line protocol. Throws INVALID_ARGUMENT if the name cannot be
  * represented.
  */
-export function fieldKey(name: string): string {
+export function checkAndEscapeFieldName(name: string): string {
   const isFit = name !== "" && !name.includes("\n") && !name.endsWith("\\");
   if (isFit) return name.replaceAll(/[,= "]/g, "\\$&");
   throw refused("field", name, "a string without newlines that does not end in a backslash");

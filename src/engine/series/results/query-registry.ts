@@ -54,7 +54,7 @@ interface Entry extends RunningQuery {
 }
 
 /** The handle through which the executor reports a query's state. */
-export interface StartedQuery {
+export interface RunningQueryHandle {
   readonly query: RunningQuery;
   /**
    * Marks the query as idle until goesOn() is called. `drop` is called if the query is aborted
@@ -104,7 +104,7 @@ export class QueryRegistry {
    * Registers a query. `cancelled` signals that the client has disconnected. The caller must always
    * call end().
    */
-  start(query: QueryInfo, cancelled?: CancelSignal): StartedQuery {
+  start(query: QueryInfo, cancelled?: CancelSignal): RunningQueryHandle {
     const { concurrentMax, timeoutMs } = this.limits;
     const isFull = concurrentMax > 0 && this.#running.size >= concurrentMax;
     if (isFull && !this.evictIdle()) {

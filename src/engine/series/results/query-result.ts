@@ -5,11 +5,11 @@ import type { SeriesChunk, Value } from "../../../influxql/result.ts";
 /**
  * One value in a result row. A list occurs only in the destinations column of SHOW SUBSCRIPTIONS.
  */
-export type Cell = Value | readonly string[];
+export type ResultCell = Value | readonly string[];
 
 /** Some rows of one series. A table without a name has the name "". */
 export interface ResultSeries extends Omit<SeriesChunk, "rows"> {
-  readonly rows: readonly (readonly Cell[])[];
+  readonly rows: readonly (readonly ResultCell[])[];
 }
 
 /** A warning or note that accompanies a statement's rows. */
@@ -37,7 +37,7 @@ export type QueryEvent =
 /** Returns a result series without times and tags, as SHOW statements produce. */
 export function resultTable(
   columns: readonly string[],
-  rows: readonly (readonly Cell[])[],
+  rows: readonly (readonly ResultCell[])[],
   name = "",
 ): ResultSeries {
   const types = columns.map(() => "unknown" as const);

@@ -18,10 +18,10 @@ import { decodeMutations } from "../../../log/mutation-codec.ts";
 import type { LogRecord } from "../../../log/log.ts";
 import { decodeChunk } from "../../../models/series/points/chunk.ts";
 import {
-  forwardedMarkerKey,
+  forwardedChunkMarkerKey,
   chunkPrefix,
   outboxPrefix,
-  removalKey,
+  removalNoteKey,
 } from "../../../models/series/catalog/rows.ts";
 import { readRemoval } from "../../../models/series/points/removal-note.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
@@ -378,8 +378,8 @@ function pointsOf(record: LogRecord): SeriesFeedItem | undefined {
         const entry = decodeOutboxEntry(value);
         if (entry.kind === "points") batches.push(entry.batch);
         if (entry.kind === "removals") for (const each of entry.removals) removals.push(each);
-      } else if (key === removalKey) removals.push(readRemoval(value));
-      else if (key === forwardedMarkerKey) isBrought = true;
+      } else if (key === removalNoteKey) removals.push(readRemoval(value));
+      else if (key === forwardedChunkMarkerKey) isBrought = true;
     },
     delete: () => {},
     deleteRange: () => {},

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { QueryEvent, ResultSeries } from "./query-result.ts";
 import {
   COLLECTED_ROWS_MAX,
-  RowReader,
+  RowObjectConverter,
   collectResultSeries,
   streamResultRows,
 } from "./series-rows.ts";
@@ -26,24 +26,27 @@ function rows(series: ResultSeries): QueryEvent {
   return { kind: "series", statementId: 0, series };
 }
 
-test("RowReader returns times in ms or in exact ns", () => {
+test("RowObjectConverter returns times in ms or in exact ns", () => {
   const times = [1_700_000_000_123_000_000n, -1_500_000n, 1n];
   const series = { ...piece, columns: ["time"], rows: times.map((time) => [time]) };
-  assert.deepEqual(new RowReader().read(series), [
+  assert.deepEqual(new RowObjectConverter().read(series), [
     { time: 1_700_000_000_123 },
     { time: -1.5 },
     { time: 1e-6 },
   ]);
   assert.deepEqual(
-    new RowReader("ns").read(series),
+    new RowObjectConverter("ns").read(series),
     times.map((time) => ({ time })),
   );
-  assert.throws(() => new RowReader(JSON.parse('"s"')), /Invalid times "s": expected "ms" or "ns"/);
+  assert.throws(
+    () => new RowObjectConverter(JSON.parse('"s"')),
+    /Invalid times "s": expected "ms" or "ns"/,
+  );
 });
 
-test("RowReader accepts any column name, and converts only bigints that are times", () => {
+test("RowObjectConverter accepts any column name, and converts only bigints that are times", () => {
   const series = { ...piece, columns: ["__proto__", "n"], types: ["float", "integer"] as const };
-  const [row] = new RowReader<object>().read({ ...series, rows: [[1, 2n ** 60n]] });
+  const [row] = new RowObjectConverter<object>().read({ ...series, rows: [[1, 2n ** 60n]] });
   assert.deepEqual(Object.entries(row ?? {}), [
     ["__proto__", 1],
     ["n", 2n ** 60n],

@@ -3,8 +3,8 @@
  * by row or collected into series.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { MS_NS } from "../../../models/series/catalog/series-time.ts";
-import type { Cell, QueryEvent, ResultSeries } from "./query-result.ts";
+import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
+import type { ResultCell, QueryEvent, ResultSeries } from "./query-result.ts";
 
 /** The maximum number of rows in a collected result. Larger results must be streamed. */
 export const COLLECTED_ROWS_MAX = 1_000_000;
@@ -16,7 +16,7 @@ export type SeriesTimes = "ms" | "ns";
  * A row, by column name. Integers are numbers if that is exact, otherwise bigints. A missing value
  * is null.
  */
-export type SeriesRow = Readonly<Record<string, Cell>>;
+export type SeriesRow = Readonly<Record<string, ResultCell>>;
 
 /** One series of a result. */
 export interface SeriesResult<Row> {
@@ -31,7 +31,7 @@ export interface SeriesResult<Row> {
 }
 
 /** Turns rows into objects. */
-export class RowReader<Row> {
+export class RowObjectConverter<Row> {
   readonly #times: SeriesTimes;
 
   constructor(times: SeriesTimes = "ms") {
@@ -57,9 +57,9 @@ export class RowReader<Row> {
    * Converts a time to the requested unit. Whole milliseconds are exact, and fractions are accurate
    * to a quarter of a microsecond.
    */
-  #time(cell: Cell): Cell {
+  #time(cell: ResultCell): ResultCell {
     if (typeof cell !== "bigint" || this.#times === "ns") return cell;
-    return Number(cell / MS_NS) + Number(cell % MS_NS) / 1e6;
+    return Number(cell / MILLISECOND_NS) + Number(cell % MILLISECOND_NS) / 1e6;
   }
 }
 
@@ -68,7 +68,7 @@ export async function* streamResultRows<Row>(
   events: AsyncIterable<QueryEvent>,
   times?: SeriesTimes,
 ): AsyncGenerator<Row, undefined, undefined> {
-  const reader = new RowReader<Row>(times);
+  const reader = new RowObjectConverter<Row>(times);
   for await (const event of events) {
     if (event.kind === "series") yield* reader.read(event.series);
     else throwFailure(event);
@@ -87,7 +87,7 @@ export async function collectResultSeries<Row>(
   events: AsyncIterable<QueryEvent>,
   times?: SeriesTimes,
 ): Promise<readonly SeriesResult<Row>[]> {
-  const reader = new RowReader<Row>(times);
+  const reader = new RowObjectConverter<Row>(times);
   const all: CollectedSeries<Row>[] = [];
   let gathered = 0;
   let open: CollectedSeries<Row> | undefined;

@@ -4,7 +4,7 @@
  */
 import { Heap } from "../../../base/heap.ts";
 import { sortInSteps } from "../state/steps.ts";
-import type { Steps } from "../state/steps.ts";
+import type { PausableSteps } from "../state/steps.ts";
 
 /**
  * The largest n for which a heap is used. For a larger n, all strings are kept and sorted at the
@@ -32,7 +32,7 @@ export class SmallestStrings {
    * Returns the kept strings in order, which may be more than n. The collector cannot be used
    * afterwards.
    */
-  sorted(): Steps<string[]> {
+  sorted(): PausableSteps<string[]> {
     for (let last = this.#first.pop(); last !== undefined; last = this.#first.pop()) {
       this.#all.push(last);
     }

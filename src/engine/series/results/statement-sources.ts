@@ -4,7 +4,7 @@
  * the query.
  */
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
-import { compilePattern } from "../../../influxql/select/plan/evaluate.ts";
+import { compileCachedRegex } from "../../../influxql/select/plan/evaluate.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import type { Measurement, SelectStatement, Source } from "../../../influxql/ast.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
@@ -34,7 +34,7 @@ interface ResolvedSource {
  * follows changes of the catalog. Throws NOT_FOUND if a database or policy does not exist now; if
  * one is dropped later, it just stops matching.
  */
-export function sourcePredicateOf(
+export function createSourcePredicate(
   statement: SelectStatement,
   place: StatementDefaults,
   catalog: Catalog,
@@ -65,7 +65,7 @@ export function sourcePredicateOf(
 /**
  * Returns the policy ids of all sources. Throws NOT_FOUND if a database or policy does not exist.
  */
-export function policyIdsOf(
+export function sourcePolicyIds(
   statement: SelectStatement,
   place: StatementDefaults,
   catalog: Catalog,
@@ -79,7 +79,7 @@ export function policyIdsOf(
  * Returns the earliest time from which retention has not removed points of any source. Times are in
  * Unix nanoseconds.
  */
-export function sourcesRetainedFrom(
+export function sourcesRetentionCutoff(
   { sources }: SelectStatement,
   place: StatementDefaults,
   { catalog, now }: { readonly catalog: Catalog; readonly now: bigint },
@@ -123,7 +123,7 @@ function resolveSource(
   const policy = catalog.requirePolicy(database, policyName);
   const { name, regex } = source;
   if (regex === undefined) return { policyId: policy.id, isNamed: (other) => other === name };
-  const pattern = compilePattern(regex.source);
+  const pattern = compileCachedRegex(regex.source);
   return { policyId: policy.id, isNamed: (other) => pattern.test(other) };
 }
 

@@ -10,7 +10,7 @@
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../base/errors.ts";
 import { awaitAllWrites, partlyAppliedError } from "../../../base/outcome.ts";
-import { MS_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts";
+import { MILLISECOND_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import { BatchBuilder } from "../../../models/series/lines/batch-builder.ts";
 import type { LineSource } from "../../../models/series/lines/line-source.ts";
 import { LineWriter } from "../../../models/series/lines/line-writer.ts";
@@ -334,7 +334,7 @@ interface OpenBody {
 
 function oldestOf({ duration }: RetentionPolicy, now: number): PointTime | undefined {
   if (duration === 0n) return undefined;
-  const ns = BigInt(now) * MS_NS - duration;
+  const ns = BigInt(now) * MILLISECOND_NS - duration;
   const nanos = ((ns % SECOND_NS) + SECOND_NS) % SECOND_NS;
   return { seconds: Number((ns - nanos) / SECOND_NS), nanos: Number(nanos) };
 }

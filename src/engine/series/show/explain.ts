@@ -27,11 +27,11 @@ import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
 import { childExpressions } from "../../../influxql/walk.ts";
 import { HOUR_NS_BIG, TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { callOwningShards } from "../points/point-views.ts";
-import type { PointViews } from "../points/point-views.ts";
+import type { ShardPointViews } from "../points/point-views.ts";
 
 export interface ExplainContext {
   readonly select: SelectContext;
-  readonly views: PointViews;
+  readonly views: ShardPointViews;
   /** Returns the length of a policy's storage windows in hours. */
   readonly windowHours: (policyId: number) => number;
 }
@@ -39,7 +39,7 @@ export interface ExplainContext {
 /**
  * Returns the lines of the output. Throws the same compile and planning errors as the query itself.
  */
-export async function explainLines(
+export async function explainSelect(
   select: SelectStatement,
   context: ExplainContext,
 ): Promise<string[]> {

@@ -26,7 +26,7 @@ interface Group {
   count: number;
 }
 
-export function* groupedCardinality(
+export function* showGroupedCardinality(
   statement: Statement,
   dimensions: readonly string[],
   state: ShowContext,
@@ -53,7 +53,7 @@ export function* groupedCardinality(
 }
 
 /** Returns the tags that the statement groups by, which may be none. */
-export function dimensionsOf(statement: Statement, state: ShowContext): string[] {
+export function cardinalityGroupByTags(statement: Statement, state: ShowContext): string[] {
   if (statement.dimensions.length === 0) return [];
   const isTag = ({ kind }: Expression): boolean =>
     kind === "reference" || kind === "wildcard" || kind === "regex";

@@ -6,7 +6,7 @@ import { quoteName } from "../../../influxql/quote.ts";
 import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import type { StatementMessage } from "../results/query-result.ts";
-import { databaseOf } from "../state/statement-context.ts";
+import { resolveStatementDatabase } from "../state/statement-context.ts";
 import type { SeriesStatementContext } from "../state/statement-context.ts";
 
 /**
@@ -19,7 +19,7 @@ export function retentionWarnings(
 ): StatementMessage[] {
   const { kind } = statement;
   if (kind !== "alter retention policy" && kind !== "show retention policies") return [];
-  const { name: database, policies } = databaseOf(state, statement.database);
+  const { name: database, policies } = resolveStatementDatabase(state, statement.database);
   const notes: StatementMessage[] = [];
   for (const policy of policies) {
     const { grace, windowHours } = policy;

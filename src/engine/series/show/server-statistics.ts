@@ -2,7 +2,7 @@
 import { productVersion } from "../../../base/product-version.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { printTime } from "../../../influxql/print-expression.ts";
-import { goDuration } from "../results/go-duration.ts";
+import { formatGoDuration } from "../results/go-duration.ts";
 import type { QueryRegistry } from "../results/query-registry.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import type { StatsModule } from "./show-server.ts";
@@ -37,7 +37,7 @@ export function seriesStatistics(
 }
 
 export function serverDiagnostics(clock: Clock): readonly StatsModule[] {
-  const uptime = goDuration(BigInt(Math.floor(clock.monotonic() * 1000)) * 1000n);
+  const uptime = formatGoDuration(BigInt(Math.floor(clock.monotonic() * 1000)) * 1000n);
   const values = new Map([
     ["currentTime", printTime(BigInt(clock.now()) * 1_000_000n)],
     ["uptime", uptime],

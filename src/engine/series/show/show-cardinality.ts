@@ -4,23 +4,23 @@
  */
 import type { StatementOf } from "../../../influxql/ast.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
-import { dimensionsOf, groupedCardinality } from "./grouped-cardinality.ts";
+import { cardinalityGroupByTags, showGroupedCardinality } from "./grouped-cardinality.ts";
 import { withFieldComparisonsFalse } from "../state/match-series.ts";
 import type { ResultSeries } from "../results/query-result.ts";
 import { resultTable } from "../results/query-result.ts";
 import { seriesInRange } from "../state/series-in-range.ts";
-import { databaseOf } from "../state/statement-context.ts";
+import { resolveStatementDatabase } from "../state/statement-context.ts";
 import type { ShowContext } from "../state/statement-context.ts";
 import {
   selectedMeasurements,
-  hasSeries,
+  hasMatchingSeries,
   tagKeysOfMatchingSeries,
   rejectTimeCondition,
   filterTagKeys,
-  tagPairs,
+  matchingTagPairs,
 } from "./show-schema.ts";
 import type { ShowResultSteps } from "./show-schema.ts";
-import type { Steps } from "../state/steps.ts";
+import type { PausableSteps } from "../state/steps.ts";
 
 type Statement = StatementOf<"show cardinality">;
 
@@ -37,15 +37,15 @@ export function* showCardinality(asked: Statement, state: ShowContext): ShowResu
     const exact = of === "field key" ? "" : " EXACT";
     rejectTimeCondition(condition, `SHOW ${of.toUpperCase()}${exact} CARDINALITY`);
   }
-  const groupedBy = dimensionsOf(statement, state);
+  const groupedBy = cardinalityGroupByTags(statement, state);
   // Each table has only one row, so any offset skips everything.
   if (offset > 0) return;
-  if (groupedBy.length > 0) return yield* groupedCardinality(statement, groupedBy, state);
+  if (groupedBy.length > 0) return yield* showGroupedCardinality(statement, groupedBy, state);
   if (of === "measurement") {
     let count = 0;
     for (const each of selectedMeasurements(statement, state)) {
       yield undefined;
-      if (yield* hasSeries(each, condition, state)) count++;
+      if (yield* hasMatchingSeries(each, condition, state)) count++;
     }
     if (count > 0) yield resultTable(["count"], [[count]]);
     return;
@@ -62,7 +62,7 @@ function estimate({ of, database: on }: Statement, state: ShowContext): ResultSe
   const columns = ["cardinality estimation"];
   const name = on === "" ? state.database : on;
   if (name !== "" && catalog.database(name) === undefined) return [resultTable(columns, [[0]])];
-  const measurements = [...catalog.measurements(databaseOf(state, on))];
+  const measurements = [...catalog.measurements(resolveStatementDatabase(state, on))];
   if (of === "measurement") return [resultTable(columns, [[measurements.length]])];
   const count = measurements.reduce((sum, { id }) => sum + index.seriesCount(id), 0);
   return [resultTable(columns, [[count]])];
@@ -72,7 +72,7 @@ function* countOf(
   measurement: Measurement,
   statement: Statement,
   state: ShowContext,
-): Steps<number> {
+): PausableSteps<number> {
   const { of, condition, filter } = statement;
   switch (of) {
     case "series":
@@ -89,7 +89,7 @@ function* countOf(
       const values = new Set<string>();
       let count = 0;
       const strict = { ...state, needsTag: true };
-      for (const pairs of tagPairs(measurement, { filter, condition }, strict)) {
+      for (const pairs of matchingTagPairs(measurement, { filter, condition }, strict)) {
         count += pairs.length;
         if (hasSeveral) for (const [, value] of pairs) values.add(value);
         yield;
@@ -97,7 +97,7 @@ function* countOf(
       return hasSeveral ? values.size : count;
     }
     default:
-      if (!(yield* hasSeries(measurement, condition, state))) return 0;
+      if (!(yield* hasMatchingSeries(measurement, condition, state))) return 0;
       return measurement.newestFields.length;
   }
 }

@@ -16,9 +16,9 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { resultTable } from "../results/query-result.ts";
 import {
   compareNames,
-  databaseOf,
+  resolveStatementDatabase,
   applyLimitAndOffset,
-  measurementsOf,
+  matchingMeasurements,
 } from "../state/statement-context.ts";
 import type { ShowContext } from "../state/statement-context.ts";
 import type { ShowResultSteps } from "./show-schema.ts";
@@ -37,8 +37,8 @@ export function* showFieldTypes(
   statement: StatementOf<"show field keys">,
   state: ShowContext,
 ): ShowResultSteps {
-  const database = databaseOf(state, statement.database);
-  for (const measurement of measurementsOf(state, database, statement.sources)) {
+  const database = resolveStatementDatabase(state, statement.database);
+  for (const measurement of matchingMeasurements(state, database, statement.sources)) {
     const rows: (string | null)[][] = measurement.newestFields
       .filter(({ isSet }) => isSet === true)
       .map(({ name, type }) => [name, fieldTypeName(type), null, null, null]);

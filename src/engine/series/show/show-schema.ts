@@ -18,16 +18,16 @@ import { withoutFieldEqualities, mentionsTime, regexTester } from "../state/matc
 import { SmallestStrings } from "../results/smallest-strings.ts";
 import type { ResultSeries } from "../results/query-result.ts";
 import { resultTable } from "../results/query-result.ts";
-import { fieldTypesInSpan, shardGroupsInRange } from "../state/measurement-fields.ts";
+import { fieldTypesInTimeRange, shardGroupsInRange } from "../state/measurement-fields.ts";
 import {
   compareNames,
-  databaseOf,
+  resolveStatementDatabase,
   applyLimitAndOffset,
-  measurementsOf,
+  matchingMeasurements,
 } from "../state/statement-context.ts";
 import type { ShowContext } from "../state/statement-context.ts";
 import { seriesInRange } from "../state/series-in-range.ts";
-import type { Steps } from "../state/steps.ts";
+import type { PausableSteps } from "../state/steps.ts";
 import { ITEMS_PER_STEP } from "../state/steps.ts";
 
 /**
@@ -83,9 +83,9 @@ export function* showMeasurements(
   const name = statement.database === "" ? state.database : statement.database;
   // InfluxDB 1.x returns an empty result for an unknown database.
   if (name !== "" && state.models.catalog.database(name) === undefined) return;
-  const database = databaseOf(state, statement.database);
+  const database = resolveStatementDatabase(state, statement.database);
   rejectTimeCondition(condition, "SHOW MEASUREMENTS");
-  const named = measurementsOf(state, database, filter === undefined ? [] : [filter]);
+  const named = matchingMeasurements(state, database, filter === undefined ? [] : [filter]);
   const rows = measurementRows(named, condition, state);
   const columns = ["name", ...(named.some(isDescribed) ? aboutColumns : [])];
   const { limit, offset } = statement;
@@ -117,11 +117,11 @@ function* measurementRows(
 }
 
 /** Returns true if any series of the measurement satisfies the condition. */
-export function* hasSeries(
+export function* hasMatchingSeries(
   measurement: Measurement,
   condition: Expression | undefined,
   state: ShowContext & { readonly needsTag?: boolean },
-): Steps<boolean> {
+): PausableSteps<boolean> {
   if (condition === undefined) return true;
   return (yield* seriesInRange(measurement, condition, state)).length > 0;
 }
@@ -170,11 +170,11 @@ export function selectedMeasurements(
   statement: { readonly database: string; readonly sources: readonly MeasurementSource[] },
   state: ShowContext,
 ): readonly Measurement[] {
-  const database = databaseOf(state, statement.database);
+  const database = resolveStatementDatabase(state, statement.database);
   for (const { policy } of statement.sources) {
     if (policy !== "") state.models.catalog.requirePolicy(database, policy);
   }
-  return measurementsOf(state, database, statement.sources);
+  return matchingMeasurements(state, database, statement.sources);
 }
 
 export function* showTagKeys(
@@ -198,7 +198,7 @@ export function* tagKeysOfMatchingSeries(
   measurement: Measurement,
   condition: Expression | undefined,
   state: ShowContext,
-): Steps<readonly string[]> {
+): PausableSteps<readonly string[]> {
   const { index } = state.models;
   const keys = index.tagKeys(state.view, measurement.id);
   if (condition === undefined) return keys;
@@ -234,7 +234,7 @@ export function* showTagValues(
   const { filter, limit, offset } = statement;
   const condition = withoutFieldEqualities(statement.condition);
   for (const measurement of selectedMeasurements(statement, state)) {
-    const pairs = tagPairs(measurement, { filter, condition }, state);
+    const pairs = matchingTagPairs(measurement, { filter, condition }, state);
     yield* pieces(["key", "value"], pairs, { limit, offset, name: measurement.name });
   }
 }
@@ -252,7 +252,7 @@ export function filterTagKeys(
  * Yields the tag keys and values of the series that satisfy the condition, ordered by key and then
  * by value.
  */
-export function* tagPairs(
+export function* matchingTagPairs(
   measurement: Measurement,
   { filter, condition }: { filter: TagKeyFilter; condition: Expression | undefined },
   state: ShowContext & { readonly needsTag?: boolean },
@@ -290,11 +290,11 @@ export function showFieldKeys(
   state: ShowContext,
 ): readonly ResultSeries[] {
   const tables: ResultSeries[] = [];
-  const { policies } = databaseOf(state, statement.database);
+  const { policies } = resolveStatementDatabase(state, statement.database);
   const span = shardGroupsInRange(state.view, { policyIds: policies.map(({ id }) => id) });
   const nameOf = ({ type }: Field): string => fieldTypeName(type);
   for (const measurement of selectedMeasurements(statement, state)) {
-    const fields = fieldTypesInSpan(measurement, span).toSorted((a, b) => {
+    const fields = fieldTypesInTimeRange(measurement, span).toSorted((a, b) => {
       return compareNames(a.name, b.name) || compareNames(nameOf(a), nameOf(b));
     });
     const shown = applyLimitAndOffset(fields, statement);

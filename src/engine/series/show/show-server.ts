@@ -5,22 +5,22 @@ import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
 import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
-import { goDuration, shortGoDuration } from "../results/go-duration.ts";
+import { formatGoDuration, formatShortGoDuration } from "../results/go-duration.ts";
 import type { QueryCaller } from "../results/query-caller.ts";
 import type { QueryRegistry } from "../results/query-registry.ts";
-import type { Cell, ResultSeries } from "../results/query-result.ts";
+import type { ResultCell, ResultSeries } from "../results/query-result.ts";
 import { resultTable } from "../results/query-result.ts";
-import { databaseOf } from "../state/statement-context.ts";
+import { resolveStatementDatabase } from "../state/statement-context.ts";
 import type { SeriesStatementContext } from "../state/statement-context.ts";
 import type { SeriesTaskReport } from "../results/task-report.ts";
 import type { SeriesTaskOwnerStatus, SeriesTaskOwners } from "../results/task-owners.ts";
-import { serverDatabase } from "../state/server-database.ts";
+import { serverStatsDatabaseName } from "../state/server-database.ts";
 
 type Tables = readonly ResultSeries[];
 
 export function showDatabases({ models }: SeriesStatementContext, asker: QueryCaller): Tables {
   const all = models.catalog.databases.map(({ name }) => name);
-  const names = all.filter((name) => name !== serverDatabase && asker.maySee(name));
+  const names = all.filter((name) => name !== serverStatsDatabaseName && asker.maySee(name));
   return [
     resultTable(
       ["name"],
@@ -34,17 +34,17 @@ export function showPolicies(
   statement: StatementOf<"show retention policies">,
   state: SeriesStatementContext,
 ): Tables {
-  const { policies, defaultPolicy } = databaseOf(state, statement.database);
+  const { policies, defaultPolicy } = resolveStatementDatabase(state, statement.database);
   const columns = ["name", "duration", "shardGroupDuration", "replicaN", "default"];
-  const rows = policies.map(({ name, duration, shardDuration, replication }): Cell[] => {
-    const durations = [goDuration(duration), goDuration(shardDuration)];
+  const rows = policies.map(({ name, duration, shardDuration, replication }): ResultCell[] => {
+    const durations = [formatGoDuration(duration), formatGoDuration(shardDuration)];
     return [name, ...durations, replication, name === defaultPolicy];
   });
   return [resultTable(columns, rows)];
 }
 
 /** The dependencies of the SHOW statements that list background tasks. */
-export interface ShowTasksParts {
+export interface ShowTasksDependencies {
   readonly state: SeriesStatementContext;
   readonly asker: QueryCaller;
   readonly work?: SeriesTaskStatusSource | undefined;
@@ -55,9 +55,14 @@ export interface SeriesTaskStatusSource extends Pick<SeriesTaskOwners, "state"> 
 }
 
 /** Lists the continuous queries of the databases that the caller may read. */
-export function showContinuousQueries({ state: { models }, asker, work }: ShowTasksParts): Tables {
+export function showContinuousQueries({
+  state: { models },
+  asker,
+  work,
+}: ShowTasksDependencies): Tables {
   const databases = models.catalog.databases.filter(({ id, name }) => {
-    const isListed = name !== serverDatabase || models.continuousQueries.list(id).length > 0;
+    const isListed =
+      name !== serverStatsDatabaseName || models.continuousQueries.list(id).length > 0;
     return isListed && asker.mayRead(name);
   });
   return databases.map(({ id, name }) => {
@@ -68,14 +73,14 @@ export function showContinuousQueries({ state: { models }, asker, work }: ShowTa
   });
 }
 
-export function showSubscriptions({ state: { models }, work }: ShowTasksParts): Tables {
+export function showSubscriptions({ state: { models }, work }: ShowTasksDependencies): Tables {
   const tables = models.catalog.databases.map(({ id, name }) => {
     const defined = models.subscriptions.list(id);
     // Unless some subscription has a condition, the columns are the same as in InfluxDB 1.x.
     const hasConditions = defined.some(({ content }) => content.condition !== undefined);
     const more = hasConditions ? ["condition"] : [];
     const columns = ["retention_policy", "name", "mode", "destinations", ...more];
-    const rows = defined.map(({ name: subscription, content }): Cell[] => {
+    const rows = defined.map(({ name: subscription, content }): ResultCell[] => {
       const usual = [content.policy, subscription, content.mode, content.destinations];
       return hasConditions ? [...usual, content.condition ?? null] : usual;
     });
@@ -87,10 +92,10 @@ export function showSubscriptions({ state: { models }, work }: ShowTasksParts): 
 
 export function showBindings(
   statement: StatementOf<"show bindings">,
-  { state, work }: ShowTasksParts,
+  { state, work }: ShowTasksDependencies,
 ): Tables {
   const { models } = state;
-  const { id, name } = databaseOf(state, statement.database);
+  const { id, name } = resolveStatementDatabase(state, statement.database);
   const defined = models.bindings.list(id);
   if (defined.length === 0) return [];
   const rows = defined.map((each) => [each.name, each.content.text]);
@@ -110,11 +115,11 @@ function tableWithUsers({
 }: {
   readonly name: string;
   readonly columns: readonly string[];
-  readonly rows: readonly (readonly Cell[])[];
+  readonly rows: readonly (readonly ResultCell[])[];
   readonly states: readonly (SeriesTaskOwnerStatus | undefined)[];
 }): ResultSeries {
   if (states.every((state) => state?.user === undefined)) return resultTable(columns, rows, name);
-  const more = rows.map((row, at): Cell[] => {
+  const more = rows.map((row, at): ResultCell[] => {
     const { user = null, status = "running" } = states[at] ?? {};
     return [...row, user, status];
   });
@@ -124,16 +129,23 @@ function tableWithUsers({
 /** Lists the status of all continuous queries, subscriptions, bindings and streams. */
 export function showStandingQueries(reports: readonly SeriesTaskReport[]): Tables {
   const columns = ["kind", "database", "name", "last_run", "lag", "error"];
-  const rows = reports.map(({ kind, database, name, lastRun, lagMs, error }): Cell[] => {
+  const rows = reports.map(({ kind, database, name, lastRun, lagMs, error }): ResultCell[] => {
     const ran = lastRun === undefined ? null : printTime(BigInt(lastRun) * 1_000_000n);
-    return [kind, database, name, ran, shortGoDuration(BigInt(lagMs) * 1_000_000n), error ?? null];
+    return [
+      kind,
+      database,
+      name,
+      ran,
+      formatShortGoDuration(BigInt(lagMs) * 1_000_000n),
+      error ?? null,
+    ];
   });
   return [resultTable(columns, rows, "standing queries")];
 }
 
 export function showQueries(registry: QueryRegistry, asker: QueryCaller): Tables {
-  const rows = registry.visibleTo(asker).map((query): Cell[] => {
-    const duration = shortGoDuration(BigInt(Math.floor(registry.age(query) * 1e6)));
+  const rows = registry.visibleTo(asker).map((query): ResultCell[] => {
+    const duration = formatShortGoDuration(BigInt(Math.floor(registry.age(query) * 1e6)));
     const status = query.signal.aborted ? "killed" : "running";
     return [query.id, query.text, query.database, duration, status];
   });
@@ -190,7 +202,14 @@ export function showShards(state: SeriesStatementContext, windows: readonly Wind
   return state.models.catalog.databases.map(({ name }: SeriesDatabase) => {
     const rows = shards
       .filter(({ database }) => database === name)
-      .map((shard): Cell[] => [shard.id, name, shard.policy, shard.id, ...timesOf(shard), ""]);
+      .map((shard): ResultCell[] => [
+        shard.id,
+        name,
+        shard.policy,
+        shard.id,
+        ...timesOf(shard),
+        "",
+      ]);
     return resultTable(columns, rows, name);
   });
 }
@@ -200,7 +219,7 @@ export function showShardGroups(
   windows: readonly WindowId[],
 ): Tables {
   const times = ["start_time", "end_time", "expiry_time"];
-  const rows = windowsAsInfluxShards(state.models, windows).map((shard): Cell[] => {
+  const rows = windowsAsInfluxShards(state.models, windows).map((shard): ResultCell[] => {
     return [shard.id, shard.database, shard.policy, ...timesOf(shard)];
   });
   return [resultTable(["id", "database", "retention_policy", ...times], rows, "shard groups")];
@@ -214,10 +233,10 @@ function timesOf({ start, end, expiry }: InfluxShard): string[] {
 export interface StatsModule {
   readonly name: string;
   readonly tags: readonly (readonly [string, string])[];
-  readonly values: ReadonlyMap<string, Cell>;
+  readonly values: ReadonlyMap<string, ResultCell>;
 }
 
-export function showModules(modules: readonly StatsModule[], only: string): Tables {
+export function showStatsModules(modules: readonly StatsModule[], only: string): Tables {
   return modules
     .filter(({ name }) => only === "" || only === name)
     .map(({ name, tags, values }) => {

@@ -17,7 +17,7 @@ import {
   showBindings,
   showContinuousQueries,
   showDatabases,
-  showModules,
+  showStatsModules,
   showPolicies,
   showQueries,
   showShardGroups,
@@ -25,9 +25,9 @@ import {
   showStandingQueries,
   showSubscriptions,
 } from "./show-server.ts";
-import type { ShowTasksParts, StatsModule } from "./show-server.ts";
+import type { ShowTasksDependencies, StatsModule } from "./show-server.ts";
 
-export interface ShowParts extends ShowTasksParts {
+export interface ShowDependencies extends ShowTasksDependencies {
   readonly state: ShowContext;
   readonly registry: QueryRegistry;
   readonly stats: () => readonly StatsModule[];
@@ -35,7 +35,7 @@ export interface ShowParts extends ShowTasksParts {
 }
 
 /** Returns the result of a SHOW statement. Throws for an unsupported statement. */
-export function executeShow(statement: Statement, parts: ShowParts): ShowResultSteps {
+export function executeShow(statement: Statement, parts: ShowDependencies): ShowResultSteps {
   const { state, registry, asker } = parts;
   switch (statement.kind) {
     case "show databases":
@@ -69,9 +69,9 @@ export function executeShow(statement: Statement, parts: ShowParts): ShowResultS
     case "show shard groups":
       return showWithWindows(showShardGroups, state);
     case "show stats":
-      return showModules(parts.stats(), statement.module);
+      return showStatsModules(parts.stats(), statement.module);
     case "show diagnostics":
-      return showModules(parts.diagnostics(), statement.module);
+      return showStatsModules(parts.diagnostics(), statement.module);
     default:
       throw seriesError("INVALID_ARGUMENT", `${statement.kind.toUpperCase()} is not supported`);
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
-import { bindingLine } from "./binding-point.ts";
+import { eventToLineProtocol } from "./binding-point.ts";
 import type { BindingSpec } from "./binding-point.ts";
 
 const all = { measurement: "my m", tags: [], fields: [] };
@@ -13,31 +13,31 @@ function event(payload: string, meta: Readonly<Record<string, string>> = {}): De
 }
 
 function lineOf(from: DecodedEvent, spec: BindingSpec): string {
-  return bindingLine(from, spec, ({ at }) => BigInt(at));
+  return eventToLineProtocol(from, spec, ({ at }) => BigInt(at));
 }
 
-test("bindingLine() makes fields of the payload's members and tags of the metadata", () => {
+test("eventToLineProtocol() makes fields of the payload's members and tags of the metadata", () => {
   const payload = '{"n":1.5,"s":"a \\"b\\"","ok":true,"list":[1],"none":null}';
   const line = lineOf(event(payload, { host: "a b", region: "eu" }), all);
   assert.equal(line, 'my\\ m,host=a\\ b,region=eu n=1.5,s="a \\"b\\"",ok=true 1234');
 });
 
-test("bindingLine() makes no tags of a trace context", () => {
+test("eventToLineProtocol() makes no tags of a trace context", () => {
   const meta = { host: "a", traceparent: "00-1-2-01", tracestate: "a=b" };
   assert.equal(lineOf(event('{"n":1}', meta), all), "my\\ m,host=a n=1 1234");
 });
 
-test("bindingLine() takes the names it is given, from payload or metadata", () => {
+test("eventToLineProtocol() takes the names it is given, from payload or metadata", () => {
   const spec = { measurement: "m", tags: ["who"], fields: ["n", "size"] };
   const line = lineOf(event('{"n":1,"x":2,"who":"me"}', { size: "big" }), spec);
   assert.equal(line, 'm,who=me n=1,size="big" 1234');
 });
 
-test("bindingLine() takes a bare number as value", () => {
+test("eventToLineProtocol() takes a bare number as value", () => {
   assert.equal(lineOf(event("42"), all), "my\\ m value=42 1234");
 });
 
-test("bindingLine() rejects events without fields and payloads that are not JSON", () => {
+test("eventToLineProtocol() rejects events without fields and payloads that are not JSON", () => {
   assert.throws(() => lineOf(event("{}"), all), hasCode("INVALID_ARGUMENT"));
   assert.throws(() => lineOf(event("no json"), all), hasCode("INVALID_ARGUMENT"));
   const spec = { measurement: "m", tags: [], fields: ["n"] };

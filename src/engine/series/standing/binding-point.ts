@@ -7,7 +7,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import { isTraceField } from "../../../ports/trace-context.ts";
 import { escapeFieldName } from "../results/line-format.ts";
-import { seriesKey } from "../../../models/series/lines/series-key.ts";
+import { formatSeriesKey } from "../../../models/series/lines/series-key.ts";
 
 export interface BindingSpec {
   readonly measurement: string;
@@ -26,7 +26,7 @@ type Scalar = string | number | boolean;
  * Returns an event's line, without a newline. `timeOf` supplies the timestamp in nanoseconds.
  * Throws INVALID_ARGUMENT if the event has no field to write.
  */
-export function bindingLine(
+export function eventToLineProtocol(
   event: DecodedEvent,
   spec: BindingSpec,
   timeOf: (event: DecodedEvent, series: string) => bigint,
@@ -50,7 +50,7 @@ export function bindingLine(
       `Event ${JSON.stringify(event.id)} has no field to write: its payload has no ${wanted}`,
     );
   }
-  const series = seriesKey(spec.measurement, tags);
+  const series = formatSeriesKey(spec.measurement, tags);
   return `${series} ${fields.join(",")} ${timeOf(event, series)}`;
 }
 

@@ -27,7 +27,7 @@ const RETRY_MS = 1000;
  * The executable form of a continuous query without GROUP BY time, which copies rows to its target.
  * Its copy functions resolve with an error message if the target rejected points.
  */
-export interface CopyPlan {
+export interface CopyingQueryPlan {
   readonly reads: SourcePredicate;
   readonly copy: (fed: SeriesFeedPoints) => Promise<string | undefined>;
   readonly copySpan: (span: TimeSpan) => Promise<string | undefined>;
@@ -35,15 +35,15 @@ export interface CopyPlan {
   readonly past: () => AsyncIterable<TimeSpan>;
 }
 
-export interface ContinuousCopierOptions extends FeedTaskOptions<StoredContinuousQuery> {
+export interface CopyingQueryRunnerOptions extends FeedTaskOptions<StoredContinuousQuery> {
   /** Plans a query. Throws if it cannot run with the current catalog. */
-  readonly plan: (text: string) => CopyPlan;
+  readonly plan: (text: string) => CopyingQueryPlan;
 }
 
 type Query = NamedDefinition<StoredContinuousQuery>;
 
-export class ContinuousCopier {
-  readonly #options: ContinuousCopierOptions;
+export class CopyingQueryRunner {
+  readonly #options: CopyingQueryRunnerOptions;
   readonly #running = new Map<string, CopyingQuery>();
   /**
    * The queries that currently cannot be planned, with the error and the Unix ms of the first
@@ -52,7 +52,7 @@ export class ContinuousCopier {
   readonly #waiting = new Map<string, { readonly since: number; readonly error: string }>();
   #isClosed = false;
 
-  constructor(options: ContinuousCopierOptions) {
+  constructor(options: CopyingQueryRunnerOptions) {
     this.#options = options;
   }
 
@@ -114,13 +114,13 @@ function keyOf({ databaseId, name, content }: Query): string {
 }
 
 class CopyingQuery extends FeedConsumer<StoredContinuousQuery> {
-  readonly #options: ContinuousCopierOptions;
-  readonly #plan: CopyPlan;
+  readonly #options: CopyingQueryRunnerOptions;
+  readonly #plan: CopyingQueryPlan;
   readonly #ended: Promise<void>;
   /** Serializes the writes to the target, so that a point's newer value is always written last. */
   readonly #copies = new SerialQueue();
 
-  constructor(options: ContinuousCopierOptions, query: Query) {
+  constructor(options: CopyingQueryRunnerOptions, query: Query) {
     const plan = options.plan(query.content.text);
     super(options, query, { saved: query.content.seen, reads: plan.reads });
     this.#options = options;

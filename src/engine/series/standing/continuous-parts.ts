@@ -6,7 +6,7 @@ import type { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { SelectRunner } from "./select-runner.ts";
 
 /** Identifies points of one series by its tags and their timestamps. */
-export interface TaggedTimestamps {
+export interface SeriesTimestamps {
   readonly tags: SeriesChunk["tags"];
   readonly times: ReadonlySet<bigint>;
 }
@@ -15,10 +15,10 @@ export interface TaggedTimestamps {
 export interface TargetPoints {
   readonly target: IntoTarget;
   readonly name: string;
-  readonly series: readonly TaggedTimestamps[];
+  readonly series: readonly SeriesTimestamps[];
 }
 
-export interface ContinuousQueryParts {
+export interface ContinuousQueryDependencies {
   readonly catalog: Catalog;
   readonly runner: Pick<SelectRunner, "stored" | "batches" | "plan" | "groupsOf" | "reach">;
   readonly write: (request: {
@@ -27,7 +27,7 @@ export interface ContinuousQueryParts {
     readonly lines: Uint8Array;
   }) => Promise<WriteReport>;
   /** Returns the given points that exist. */
-  readonly find: (points: TargetPoints) => Promise<readonly TaggedTimestamps[]>;
+  readonly find: (points: TargetPoints) => Promise<readonly SeriesTimestamps[]>;
   /** Deletes points. Points that are written after the call are not affected. */
   readonly remove: (points: TargetPoints) => Promise<void>;
   /** Returns the current time in Unix nanoseconds. */

@@ -6,7 +6,7 @@ import { maxOf, minOf } from "../../../base/bigints.ts";
 import type { CreateContinuousQuery, SelectStatement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { restartPeriodOf, windowDependenciesOf } from "../../../influxql/seams.ts";
-import { selectAll } from "../../../influxql/select-all.ts";
+import { buildSelectAll } from "../../../influxql/select-all.ts";
 import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import {
@@ -14,28 +14,28 @@ import {
   maxWindowLengthNs,
   windowOf,
 } from "../../../influxql/select/compile/windows.ts";
-import type { TimeInterval } from "../../../influxql/select/compile/windows.ts";
+import type { GroupByInterval } from "../../../influxql/select/compile/windows.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { DAY_NS, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
-import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
+import type { ContinuousQueryIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { readsOwnResults } from "./query-cycles.ts";
 import { computeContinuousWindows } from "./continuous-run.ts";
-import type { ContinuousQueryParts } from "./continuous-parts.ts";
+import type { ContinuousQueryDependencies } from "./continuous-parts.ts";
 import type { LatePointFilter } from "./late-windows.ts";
 import { parseTargetRejection } from "./rejection.ts";
 import type { TargetRejection } from "./rejection.ts";
-import { fieldsRead } from "./statement-fields.ts";
+import { fieldNamesReadBy } from "./statement-fields.ts";
 import { lookbackWindowCount } from "./windows-before.ts";
 import {
-  sourcesRetainedFrom,
+  sourcesRetentionCutoff,
   measurementsIn,
-  sourcePredicateOf,
+  createSourcePredicate,
 } from "../results/statement-sources.ts";
 import type { SourcePredicate, StatementDefaults } from "../results/statement-sources.ts";
 
 /** The executable form of a continuous query with GROUP BY time. */
-export interface ContinuousPlan extends LatePointFilter {
+export interface ContinuousQueryPlan extends LatePointFilter {
   /** Returns the start of the BACKFILL in Unix nanoseconds, or undefined if the query has none. */
   readonly firstPast: () => Promise<bigint | undefined>;
   /**
@@ -62,7 +62,10 @@ export interface ContinuousRunState {
 }
 
 /** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
-export function continuousPlan(text: string, parts: ContinuousQueryParts): ContinuousPlan {
+export function planContinuousQuery(
+  text: string,
+  parts: ContinuousQueryDependencies,
+): ContinuousQueryPlan {
   const [statement] = parseQuery(text);
   if (statement?.kind !== "create continuous query") {
     throw new QueryError("row of a continuous query has no such statement");
@@ -74,10 +77,13 @@ export function continuousPlan(text: string, parts: ContinuousQueryParts): Conti
   const comesBackToIt = (): boolean => (isCircle ??= readsOwnResults(select, parts.queries()));
   /** Returns the start of the first window that may be written. */
   const firstWhole = (known: bigint): bigint => {
-    const kept = sourcesRetainedFrom(select, place, { catalog: parts.catalog, now: parts.now() });
+    const kept = sourcesRetentionCutoff(select, place, {
+      catalog: parts.catalog,
+      now: parts.now(),
+    });
     return minOf(firstWithout(select, interval, kept), known);
   };
-  const run: ContinuousPlan["run"] = async (wanted, { known, removals }) => {
+  const run: ContinuousQueryPlan["run"] = async (wanted, { known, removals }) => {
     const span = groupsOver(interval, wanted, parts.now());
     if (span === undefined) return undefined;
     const first = firstWhole(known);
@@ -107,7 +113,7 @@ export function continuousPlan(text: string, parts: ContinuousQueryParts): Conti
 }
 
 /** Returns the interval of GROUP BY time. Throws if the statement has none. */
-export function requireGroupByInterval(select: SelectStatement, now: bigint): TimeInterval {
+export function requireGroupByInterval(select: SelectStatement, now: bigint): GroupByInterval {
   const interval = compileInterval(select, now);
   if (interval !== undefined) return interval;
   throw new QueryError("a continuous query needs GROUP BY time(...)");
@@ -127,14 +133,14 @@ function pointReads(
     readonly catalog: Catalog;
     readonly comesBackToIt: () => boolean;
   },
-): ContinuousPlan["readsPoint"] {
+): ContinuousQueryPlan["readsPoint"] {
   // Resolve the sources lazily, so that a query whose policy was dropped still has a schedule.
   let reads: SourcePredicate | undefined;
-  const names = fieldsRead(select);
+  const names = fieldNamesReadBy(select);
   return (batch, row) => {
     if (comesBackToIt()) return false;
     const measurementId = batch.measurementIds[row] as number;
-    reads ??= sourcePredicateOf(select, place, catalog);
+    reads ??= createSourcePredicate(select, place, catalog);
     if (!reads(batch.policyId, measurementId)) return false;
     if (names === undefined) return true;
     const fields = catalog.measurementById(measurementId)?.fields ?? [];
@@ -156,8 +162,8 @@ function pointReads(
  */
 function continuousIntervals(
   { resampleEveryNs, resampleForNs }: CreateContinuousQuery,
-  { ns, months, offsetNs }: TimeInterval,
-): ContinuousIntervals {
+  { ns, months, offsetNs }: GroupByInterval,
+): ContinuousQueryIntervals {
   const interval = months > 0 ? DAY_NS : ns;
   const offset = months > 0 ? 0n : offsetNs;
   return { interval, offset, every: resampleEveryNs, for: resampleForNs };
@@ -167,7 +173,7 @@ function continuousIntervals(
  * Aligns the time span of a scheduled run to the query's windows. Returns undefined if none of them
  * has ended.
  */
-function groupsOver(interval: TimeInterval, span: TimeSpan, now: bigint): TimeSpan | undefined {
+function groupsOver(interval: GroupByInterval, span: TimeSpan, now: bigint): TimeSpan | undefined {
   if (hasUniformWindows(interval)) return span;
   const last = windowOf(interval, span.to - 1n);
   const from = windowOf(interval, span.from).start;
@@ -176,7 +182,7 @@ function groupsOver(interval: TimeInterval, span: TimeSpan, now: bigint): TimeSp
 }
 
 /** Returns the windows of a time span that begin at `first` or later. */
-function wholePart(interval: TimeInterval, span: TimeSpan, first: bigint): TimeSpan | undefined {
+function wholePart(interval: GroupByInterval, span: TimeSpan, first: bigint): TimeSpan | undefined {
   if (windowOf(interval, span.from).start >= first) return span;
   const from = windowOf(interval, first - 1n).end;
   return from < span.to ? { from, to: span.to } : undefined;
@@ -186,7 +192,7 @@ function wholePart(interval: TimeInterval, span: TimeSpan, first: bigint): TimeS
  * Returns the start of the first window that needs no point before `time`, assuming that every
  * window has points.
  */
-function firstWithout(select: SelectStatement, interval: TimeInterval, time: bigint): bigint {
+function firstWithout(select: SelectStatement, interval: GroupByInterval, time: bigint): bigint {
   if (time === TIME_MIN) return time;
   const count = lookbackWindowCount(select);
   const whole = windowOf(interval, time - 1n).end;
@@ -199,9 +205,9 @@ function firstWithout(select: SelectStatement, interval: TimeInterval, time: big
 export async function oldestSourceTime(
   select: SelectStatement,
   place: StatementDefaults,
-  parts: ContinuousQueryParts,
+  parts: ContinuousQueryDependencies,
 ): Promise<bigint> {
-  const oldest = { ...selectAll(measurementsIn(select.sources)), dimensions: [], limit: 1 };
+  const oldest = { ...buildSelectAll(measurementsIn(select.sources)), dimensions: [], limit: 1 };
   let first = parts.now();
   for await (const { rows } of parts.runner.stored(oldest, place)) {
     for (const [time] of rows) if (typeof time === "bigint" && time < first) first = time;

@@ -8,14 +8,14 @@ import type { LogIndex } from "../../../base/ids.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
 import { SerialQueue } from "../../common/serial-queue.ts";
-import type { ContinuousPlan } from "./continuous-plan.ts";
+import type { ContinuousQueryPlan } from "./continuous-plan.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import type { LagWarnings } from "../results/task-report.ts";
 import type { FeedTaskOptions } from "./feed-consumer.ts";
 
 export interface ContinuousRunnerOptions extends FeedTaskOptions<StoredContinuousQuery> {
   /** Plans a query. If it throws, the query is tried again at its next scheduled time. */
-  readonly plan: (databaseId: number, text: string) => ContinuousPlan;
+  readonly plan: (databaseId: number, text: string) => ContinuousQueryPlan;
 }
 
 export interface ContinuousQueryId {
@@ -80,7 +80,7 @@ export class ContinuousQuerySet {
     return this.#cached.queries;
   }
 
-  plan({ databaseId }: ContinuousQueryId, { text }: StoredContinuousQuery): ContinuousPlan {
+  plan({ databaseId }: ContinuousQueryId, { text }: StoredContinuousQuery): ContinuousQueryPlan {
     return this.#options.plan(databaseId, text);
   }
 

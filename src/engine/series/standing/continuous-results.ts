@@ -3,8 +3,8 @@
  * it receives late points, when its source points are retracted, or when the target rejected it.
  *
  * No point is missed. A run sees everything that is durable when it begins, and from that moment
- * new points in its windows count as late. Those windows are recomputed LATE_DELAY_MS later, so
- * that one run covers many late writes.
+ * new points in its windows count as late. Those windows are recomputed LATE_RECOMPUTE_DELAY_MS
+ * later, so that one run covers many late writes.
  */
 import { maxOf, minOf } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -13,16 +13,16 @@ import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { removalToBatch } from "../../../models/series/points/removal-note.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Timer } from "../../../ports/clock.ts";
-import { latePointCutoff, mergeSpans } from "./continuous-schedule.ts";
-import type { ContinuousPlan, ContinuousRunState } from "./continuous-plan.ts";
+import { latePointCutoff, mergeTimeSpans } from "./continuous-schedule.ts";
+import type { ContinuousQueryPlan, ContinuousRunState } from "./continuous-plan.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import {
   earliestSecondOfBatch,
   LateWindows,
-  lateSpans,
-  readSpans,
-  storedSpans,
+  findLateWindows,
+  parseStoredTimeSpans,
+  serializeTimeSpans,
 } from "./late-windows.ts";
 import { PendingRetractions } from "./pending-retractions.ts";
 import { LatePointWatcher } from "./late-point-watcher.ts";
@@ -36,7 +36,7 @@ import type {
 } from "./continuous-query-set.ts";
 
 /** How long late points are collected before their windows are recomputed. */
-export const LATE_DELAY_MS = 1000;
+export const LATE_RECOMPUTE_DELAY_MS = 1000;
 /**
  * The pause after a recomputation, as a multiple of its duration. It leaves time for scheduled
  * runs.
@@ -44,12 +44,12 @@ export const LATE_DELAY_MS = 1000;
 const RECOMPUTE_PAUSE_FACTOR = 4;
 export const RECOMPUTE_PAUSE_MS_MAX = 30_000;
 /** The retry delay after a transient failure, such as a full disk. */
-export const RETRY_MS = 10_000;
+export const FAILED_RUN_RETRY_MS = 10_000;
 /**
  * The interval at which rejected results are retried. They are also retried after any definition
  * changes.
  */
-export const REJECTED_RETRY_MS = 60_000;
+export const REJECTED_RESULTS_RETRY_MS = 60_000;
 /**
  * The maximum number of windows in one run, so that a long backfill does not starve other queries.
  */
@@ -57,7 +57,7 @@ export const WINDOWS_PER_RUN_MAX = 10_000n;
 const PARTLY_EXPIRED_MESSAGE =
   "groups keep their results when retention has removed some of their points";
 
-export class ContinuousResults {
+export class ContinuousResultUpdater {
   readonly #options: ContinuousRunnerOptions;
   readonly #queries: ContinuousQuerySet;
   readonly #late = new LateWindows();
@@ -85,7 +85,7 @@ export class ContinuousResults {
       },
     });
     for (const query of this.#queries.list()) {
-      this.#late.add(continuousQueryKey(query), readSpans(query.content.late));
+      this.#late.add(continuousQueryKey(query), parseStoredTimeSpans(query.content.late));
     }
   }
 
@@ -100,7 +100,7 @@ export class ContinuousResults {
     // Retry rejected results soon, because the change may have fixed their target.
     this.#rejectedTimer?.cancel();
     this.#rejectedTimer = undefined;
-    this.#armRejected(LATE_DELAY_MS);
+    this.#armRejected(LATE_RECOMPUTE_DELAY_MS);
   }
 
   close(): void {
@@ -115,7 +115,7 @@ export class ContinuousResults {
    */
   async compute(
     query: ContinuousQueryId,
-    plan: ContinuousPlan,
+    plan: ContinuousQueryPlan,
     { span, known }: { readonly span: TimeSpan; readonly known: bigint },
   ): Promise<boolean> {
     const part = plan.wholePart(span, known);
@@ -133,7 +133,7 @@ export class ContinuousResults {
   /** Like compute(), but throws problems to the caller instead of logging them. */
   async computeOrThrow(
     query: ContinuousQueryId,
-    plan: ContinuousPlan,
+    plan: ContinuousQueryPlan,
     wanted: TimeSpan,
   ): Promise<void> {
     const part = plan.wholePart(wanted, wanted.to);
@@ -155,7 +155,9 @@ export class ContinuousResults {
       // Save the late and the rejected windows together with the log position (`seen`), because a
       // restart looks for late points only after that position.
       const key = continuousQueryKey(query);
-      const late = storedSpans(mergeSpans([...this.#late.of(key), ...this.#rejected.of(key)]));
+      const late = serializeTimeSpans(
+        mergeTimeSpans([...this.#late.of(key), ...this.#rejected.of(key)]),
+      );
       const seen = this.#removals.settledUpTo(key, this.#watch.seen);
       definitions.put(tx, { ...query, content: { ...content, ...change, seen, late } });
     });
@@ -192,7 +194,7 @@ export class ContinuousResults {
         if (counted !== undefined && index <= counted.index) before = minOf(before, counted.from);
         // Treat a deleted point in any computed window as late, because scheduled runs cannot find
         // groups that have lost all their points.
-        const spans = lateSpans(batch, plan, removal === undefined ? before : upTo);
+        const spans = findLateWindows(batch, plan, removal === undefined ? before : upTo);
         if (spans.length === 0) continue;
         this.#late.add(key, spans);
         if (removal !== undefined && !this.#removals.add(key, removal, index)) {
@@ -209,7 +211,7 @@ export class ContinuousResults {
     }
   }
 
-  #armLate(leastMs = LATE_DELAY_MS): void {
+  #armLate(leastMs = LATE_RECOMPUTE_DELAY_MS): void {
     if (this.#queries.isClosed) return;
     const { clock } = this.#options;
     this.#lateTimer ??= clock.after(
@@ -246,7 +248,8 @@ export class ContinuousResults {
     const ended = clock.monotonic();
     this.#pausedUntil =
       ended + Math.min((ended - started) * RECOMPUTE_PAUSE_FACTOR, RECOMPUTE_PAUSE_MS_MAX);
-    if (!this.#late.isEmpty) this.#armLate(hasFailed ? RETRY_MS : LATE_DELAY_MS);
+    if (!this.#late.isEmpty)
+      this.#armLate(hasFailed ? FAILED_RUN_RETRY_MS : LATE_RECOMPUTE_DELAY_MS);
   }
 
   /** Recomputes time spans, and removes each from `spans` once it is written. */
@@ -272,7 +275,7 @@ export class ContinuousResults {
       void this.#queries
         .enqueueInBackground(() => this.#runRejected())
         .then(() => {
-          this.#armRejected(REJECTED_RETRY_MS);
+          this.#armRejected(REJECTED_RESULTS_RETRY_MS);
         });
     });
   }
@@ -309,7 +312,7 @@ export class ContinuousResults {
     const runs = this.#queries.stateOf(query);
     const isAny = this.#rejected.of(key).length > 0;
     runs.rejectedSince = isAny ? (runs.rejectedSince ?? this.#options.clock.now()) : undefined;
-    this.#armRejected(REJECTED_RETRY_MS);
+    this.#armRejected(REJECTED_RESULTS_RETRY_MS);
   }
 
   #runState(query: ContinuousQueryId, known: bigint): ContinuousRunState {

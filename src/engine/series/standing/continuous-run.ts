@@ -10,14 +10,14 @@
  */
 import { maxOf, minOf } from "../../../base/bigints.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
-import type { NamedGroup } from "../../../influxql/result.ts";
+import type { GroupNameAndTags } from "../../../influxql/result.ts";
 import { maxBridgedGapNs, windowDependenciesOf } from "../../../influxql/seams.ts";
 import { maxWindowLengthNs, windowOf } from "../../../influxql/select/compile/windows.ts";
-import type { TimeInterval, TimeWindow } from "../../../influxql/select/compile/windows.ts";
+import type { GroupByInterval, TimeWindow } from "../../../influxql/select/compile/windows.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { windowResultWriter } from "./window-result-writer.ts";
-import type { WindowResultSource, ContinuousRunParts } from "./window-result-writer.ts";
+import { createWindowResultWriter } from "./window-result-writer.ts";
+import type { WindowResultSource, ContinuousRunDependencies } from "./window-result-writer.ts";
 import { sourceFieldPredicate } from "./statement-fields.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
 import { withoutFieldConditions } from "./unfiltered-statements.ts";
@@ -46,15 +46,15 @@ export interface ContinuousRunRequest {
 export async function computeContinuousWindows(
   select: SelectStatement,
   request: ContinuousRunRequest,
-  { place, interval, parts }: ContinuousRunParts,
+  { place, interval, parts }: ContinuousRunDependencies,
 ): Promise<string | undefined> {
   const { span, open, known, removals } = request;
-  const write = windowResultWriter(select, { place, interval, parts });
+  const write = createWindowResultWriter(select, { place, interval, parts });
   const { groups, canLose } = withoutFieldConditions(
     select,
     sourceFieldPredicate(select, { place, parts }),
   );
-  const changedIn = (part: TimeSpan): Promise<NamedGroup[]> => {
+  const changedIn = (part: TimeSpan): Promise<GroupNameAndTags[]> => {
     return changedGroups(groups, { span: part, removals }, { place, parts });
   };
   const mayLose = canLose || removals.length > 0;
@@ -71,13 +71,14 @@ export async function computeContinuousWindows(
   // span.
   const statement = restrictToTimeSpan(select, { to: open.to });
   const gapNs = maxBridgedGapNs(interval);
-  let found: Promise<NamedGroup[]> | undefined;
-  const changed = (): Promise<NamedGroup[]> => (found ??= changedIn(span));
+  let found: Promise<GroupNameAndTags[]> | undefined;
+  const changed = (): Promise<GroupNameAndTags[]> => (found ??= changedIn(span));
   const writePart = (part: TimeSpan, wants?: Wants): Promise<string | undefined> => {
     const rowsOf: WindowResultSource["rowsOf"] = (each) => {
       return parts.runner.stored(statement, place, { wants, seamless: { ...each, gapNs } });
     };
-    const ownersOf = async (): Promise<NamedGroup[]> => (await changed()).filter(wants ?? all);
+    const ownersOf = async (): Promise<GroupNameAndTags[]> =>
+      (await changed()).filter(wants ?? all);
     return write(part, { rowsOf, ownersOf: mayLose && part.from < known ? ownersOf : undefined });
   };
   let refused = own.from < own.to ? await writePart(own) : undefined;
@@ -96,7 +97,7 @@ export async function computeContinuousWindows(
   return refused;
 }
 
-type Wants = (group: NamedGroup) => boolean;
+type Wants = (group: GroupNameAndTags) => boolean;
 
 const all: Wants = () => true;
 
@@ -107,8 +108,8 @@ const all: Wants = () => true;
 async function changedGroups(
   groups: SelectStatement,
   { span, removals }: Pick<ContinuousRunRequest, "span" | "removals">,
-  { place, parts: { runner } }: Pick<ContinuousRunParts, "place" | "parts">,
-): Promise<NamedGroup[]> {
+  { place, parts: { runner } }: Pick<ContinuousRunDependencies, "place" | "parts">,
+): Promise<GroupNameAndTags[]> {
   const statement = restrictToTimeSpan(groups, span);
   const inSpan = removals.filter(({ time }) => time >= span.from && time < span.to);
   const found = inSpan.length === 0 ? [] : await runner.groupsOf(statement, place, inSpan);
@@ -119,7 +120,7 @@ async function changedGroups(
 interface RingLimits {
   readonly reached: readonly TimeWindow[];
   readonly open: TimeSpan;
-  readonly interval: TimeInterval;
+  readonly interval: GroupByInterval;
 }
 
 /**

@@ -5,13 +5,17 @@ import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { definitionKind, Definitions } from "../../../models/series/catalog/definitions.ts";
+import { definitionKind, DefinitionStore } from "../../../models/series/catalog/definitions.ts";
 import { logPointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { LATE_DELAY_MS, RECOMPUTE_PAUSE_MS_MAX, RETRY_MS } from "./continuous-results.ts";
-import { ContinuousRunner } from "./continuous-runner.ts";
+import {
+  LATE_RECOMPUTE_DELAY_MS,
+  RECOMPUTE_PAUSE_MS_MAX,
+  FAILED_RUN_RETRY_MS,
+} from "./continuous-results.ts";
+import { ContinuousQueryRunner } from "./continuous-runner.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
 
@@ -21,7 +25,7 @@ const SOURCE = 1;
 
 class Fixture {
   readonly parts: TestShard;
-  readonly definitions: Definitions<StoredContinuousQuery>;
+  readonly definitions: DefinitionStore<StoredContinuousQuery>;
   /** The computed spans, in minutes since 12:00. */
   readonly runs: string[] = [];
   readonly warnings: string[] = [];
@@ -31,15 +35,15 @@ class Fixture {
   firstPast: bigint | undefined;
   /** Runs do not finish until this promise resolves. */
   slow: Promise<void> | undefined;
-  readonly #runner: ContinuousRunner;
+  readonly #runner: ContinuousQueryRunner;
   readonly #storage: SeriesStorage;
 
   constructor(parts: TestShard) {
     this.parts = parts;
     const { shard, clock } = parts;
-    this.definitions = new Definitions(definitionKind.continuousQuery, shard.tip);
+    this.definitions = new DefinitionStore(definitionKind.continuousQuery, shard.tip);
     this.#storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
-    this.#runner = new ContinuousRunner({
+    this.#runner = new ContinuousQueryRunner({
       shard,
       clock,
       feed: new SeriesFeed(shard),
@@ -107,7 +111,7 @@ function minuteOf(time: bigint): number {
   return Number(time / 1_000_000n - BigInt(start - 30_000)) / minuteMs;
 }
 
-test("ContinuousRunner runs a query at the end of each group", async () => {
+test("ContinuousQueryRunner runs a query at the end of each group", async () => {
   const each = await Fixture.open();
   await each.define("q", 1);
   await each.pass(29_000);
@@ -118,7 +122,7 @@ test("ContinuousRunner runs a query at the end of each group", async () => {
   assert.deepEqual(each.taken(), ["1-2"]);
 });
 
-test("ContinuousRunner computes what it missed while it was closed", async () => {
+test("ContinuousQueryRunner computes what it missed while it was closed", async () => {
   const before = await Fixture.open();
   await before.define("q", 1);
   await before.pass(30_000);
@@ -129,7 +133,7 @@ test("ContinuousRunner computes what it missed while it was closed", async () =>
   assert.deepEqual(after.taken(), ["1-11"]);
 });
 
-test("ContinuousRunner computes groups again that late points touched", async () => {
+test("ContinuousQueryRunner computes groups again that late points touched", async () => {
   const each = await Fixture.open();
   await each.define("q", 1);
   await each.pass(5 * minuteMs);
@@ -137,13 +141,13 @@ test("ContinuousRunner computes groups again that late points touched", async ()
   for (const minute of [1.5, 1.6, 2.1, 4]) await each.write(minute);
   await each.write(1.5, SOURCE + 1);
   await each.write(5.2);
-  await each.pass(LATE_DELAY_MS);
+  await each.pass(LATE_RECOMPUTE_DELAY_MS);
   assert.deepEqual(each.taken(), ["1-3", "4-5"]);
-  await each.pass(LATE_DELAY_MS);
+  await each.pass(LATE_RECOMPUTE_DELAY_MS);
   assert.deepEqual(each.taken(), []);
 });
 
-test("ContinuousRunner finds late points that came before a crash", async () => {
+test("ContinuousQueryRunner finds late points that came before a crash", async () => {
   const before = await Fixture.open();
   await before.define("q", 1);
   await before.pass(5 * minuteMs);
@@ -151,11 +155,11 @@ test("ContinuousRunner finds late points that came before a crash", async () => 
   await nextTick();
   await before.close();
   const after = await Fixture.open(before.parts);
-  await after.pass(LATE_DELAY_MS);
+  await after.pass(LATE_RECOMPUTE_DELAY_MS);
   assert.deepEqual(after.taken(), ["2-3"]);
 });
 
-test("ContinuousRunner makes up for runs that failed, and says why they did", async () => {
+test("ContinuousQueryRunner makes up for runs that failed, and says why they did", async () => {
   const each = await Fixture.open();
   await each.define("q", 1);
   each.taken();
@@ -168,18 +172,18 @@ test("ContinuousRunner makes up for runs that failed, and says why they did", as
   assert.deepEqual(each.taken(), ["0-3"]);
 });
 
-test("ContinuousRunner retries soon after a transient failure", async () => {
+test("ContinuousQueryRunner retries soon after a transient failure", async () => {
   const each = await Fixture.open();
   await each.define("q", 60);
   each.failure = new CronosError("DISK_FULL", "no room");
   await each.pass(60 * minuteMs);
   each.failure = undefined;
-  await each.pass(RETRY_MS);
+  await each.pass(FAILED_RUN_RETRY_MS);
   assert.deepEqual(each.taken(), ["0-60"]);
   assert.equal(each.warnings.length, 1);
 });
 
-test("ContinuousRunner backfills a new query in parts", async () => {
+test("ContinuousQueryRunner backfills a new query in parts", async () => {
   const each = await Fixture.open();
   each.firstPast = BigInt(start - 12_000.5 * minuteMs) * 1_000_000n;
   await each.define("q", 1);
@@ -189,7 +193,7 @@ test("ContinuousRunner backfills a new query in parts", async () => {
   assert.deepEqual(each.taken(), ["0-1"]);
 });
 
-test("ContinuousRunner limits the delay of late points after a slow run, and reports it as lag", async () => {
+test("ContinuousQueryRunner limits the delay of late points after a slow run, and reports it as lag", async () => {
   const each = await Fixture.open();
   await each.define("q", 60);
   await each.pass(60 * minuteMs);
@@ -198,7 +202,7 @@ test("ContinuousRunner limits the delay of late points after a slow run, and rep
     each.slow = new Promise((resolve) => (end = resolve));
     await each.write(1);
     await nextTick();
-    await each.parts.clock.advance(LATE_DELAY_MS);
+    await each.parts.clock.advance(LATE_RECOMPUTE_DELAY_MS);
     await nextTick();
     await each.parts.clock.advance(5 * minuteMs);
     end();
@@ -216,11 +220,11 @@ test("ContinuousRunner limits the delay of late points after a slow run, and rep
   await each.pass(minuteMs);
   await each.write(3);
   await each.pass(0);
-  await each.pass(LATE_DELAY_MS);
+  await each.pass(LATE_RECOMPUTE_DELAY_MS);
   assert.deepEqual(each.taken(), ["0-60"]);
 });
 
-test("ContinuousRunner logs once that it cannot write its rows", async (t) => {
+test("ContinuousQueryRunner logs once that it cannot write its rows", async (t) => {
   const each = await Fixture.open();
   await each.define("q", 1);
   const full = new CronosError("DISK_FULL", "no room");
@@ -230,7 +234,7 @@ test("ContinuousRunner logs once that it cannot write its rows", async (t) => {
   assert.deepEqual(each.warnings, ["Continuous queries: no room", behind]);
 });
 
-test("ContinuousRunner reads retracted points again after a crash", async () => {
+test("ContinuousQueryRunner reads retracted points again after a crash", async () => {
   const before = await Fixture.open();
   await before.define("q", 1);
   await before.pass(5 * minuteMs + 29_500);
@@ -243,7 +247,7 @@ test("ContinuousRunner reads retracted points again after a crash", async () => 
   await before.close();
   const after = await Fixture.open(before.parts);
   await after.pass(0);
-  await after.pass(LATE_DELAY_MS);
+  await after.pass(LATE_RECOMPUTE_DELAY_MS);
   assert.deepEqual([after.taken(), after.removals], [["2-3"], [removal]]);
   await after.pass(minuteMs);
   assert.deepEqual([after.taken(), after.removals], [["6-7"], []]);

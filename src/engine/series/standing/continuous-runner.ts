@@ -14,28 +14,37 @@
  */
 import { minOf } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { MS_NS } from "../../../models/series/catalog/series-time.ts";
+import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Timer } from "../../../ports/clock.ts";
-import { alignToWindows, nextRun, spanOfRun, spanSinceLastRun } from "./continuous-schedule.ts";
-import type { ContinuousPlan } from "./continuous-plan.ts";
+import {
+  alignToWindows,
+  nextRunTime,
+  timeSpanOfRun,
+  timeSpanSinceLastRun,
+} from "./continuous-schedule.ts";
+import type { ContinuousQueryPlan } from "./continuous-plan.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import { LagWarnings } from "../results/task-report.ts";
 import type { SeriesTaskStatus } from "../results/task-report.ts";
 import { continuousQueryKey, ContinuousQuerySet } from "./continuous-query-set.ts";
 import type { ContinuousQueryId, ContinuousRunnerOptions } from "./continuous-query-set.ts";
-import { ContinuousResults, RETRY_MS, WINDOWS_PER_RUN_MAX } from "./continuous-results.ts";
+import {
+  ContinuousResultUpdater,
+  FAILED_RUN_RETRY_MS,
+  WINDOWS_PER_RUN_MAX,
+} from "./continuous-results.ts";
 
-export class ContinuousRunner {
+export class ContinuousQueryRunner {
   readonly #options: ContinuousRunnerOptions;
   readonly #queries: ContinuousQuerySet;
-  readonly #results: ContinuousResults;
+  readonly #results: ContinuousResultUpdater;
   #timer: Timer | undefined;
 
   constructor(options: ContinuousRunnerOptions) {
     this.#options = options;
     this.#queries = new ContinuousQuerySet(options);
-    this.#results = new ContinuousResults(options, this.#queries);
+    this.#results = new ContinuousResultUpdater(options, this.#queries);
   }
 
   /** Must be called when definitions or permissions have changed. */
@@ -59,7 +68,7 @@ export class ContinuousRunner {
       if (refusal !== undefined) throw queryStoppedError(refusal);
       const plan = this.#queries.plan(query, content);
       const groups = span && alignToWindows(plan.intervals, span);
-      const wanted = groups ?? spanOfRun(plan.intervals, this.#now());
+      const wanted = groups ?? timeSpanOfRun(plan.intervals, this.#now());
       if (wanted !== undefined) await this.#results.computeOrThrow(query, plan, wanted);
     });
   }
@@ -75,7 +84,7 @@ export class ContinuousRunner {
     const since = [due, runs.failingSince, runs.lateSince, runs.rejectedSince];
     const lagMs = now - Math.min(now, ...since.map((time) => time ?? now));
     if (content.ran === "") return { lagMs, error: problem };
-    return { lastRun: Number(BigInt(content.ran) / MS_NS), lagMs, error: problem };
+    return { lastRun: Number(BigInt(content.ran) / MILLISECOND_NS), lagMs, error: problem };
   }
 
   /** Resolves when no run is in progress or queued. */
@@ -91,7 +100,7 @@ export class ContinuousRunner {
   }
 
   #now(): bigint {
-    return BigInt(this.#options.clock.now()) * MS_NS;
+    return BigInt(this.#options.clock.now()) * MILLISECOND_NS;
   }
 
   #arm(): void {
@@ -130,7 +139,9 @@ export class ContinuousRunner {
     try {
       const { intervals } = this.#queries.plan(query, content);
       if (content.ran === "") return this.#options.clock.now();
-      return Number((nextRun(intervals, BigInt(content.ran)) + MS_NS - 1n) / MS_NS);
+      return Number(
+        (nextRunTime(intervals, BigInt(content.ran)) + MILLISECOND_NS - 1n) / MILLISECOND_NS,
+      );
     } catch {
       return undefined;
     }
@@ -163,7 +174,9 @@ export class ContinuousRunner {
     let retryMs = 60_000;
     const failure = await this.#queries.reportingFailure(query, async () => {
       const plan = this.#queries.plan(query, content);
-      retryMs = Number((nextRun(plan.intervals, now) - now + MS_NS - 1n) / MS_NS);
+      retryMs = Number(
+        (nextRunTime(plan.intervals, now) - now + MILLISECOND_NS - 1n) / MILLISECOND_NS,
+      );
       const span = await this.#spanOf(plan, content, now);
       if (done === "") done = String(span.from);
       const from = runs.reached ?? span.from;
@@ -179,13 +192,13 @@ export class ContinuousRunner {
       if (to < span.to) runs.reached = to;
       else ran = String(now);
     });
-    if (failure === "retry") retryMs = Math.min(retryMs, RETRY_MS);
+    if (failure === "retry") retryMs = Math.min(retryMs, FAILED_RUN_RETRY_MS);
     // The query stays due until its row is saved. Set the retry time first, so that a failed save
     // does not cause a busy loop.
-    runs.retryAt = Number(now / MS_NS) + retryMs;
+    runs.retryAt = Number(now / MILLISECOND_NS) + retryMs;
     await this.#results.saveProgress(query, { text: content.text, ran, done });
     if (failure === undefined) runs.retryAt = undefined;
-    runs.failingSince = failure && (runs.failingSince ?? Number(now / MS_NS));
+    runs.failingSince = failure && (runs.failingSince ?? Number(now / MILLISECOND_NS));
     if (runs.reached === undefined) runs.inProgress = undefined;
   }
 
@@ -194,17 +207,17 @@ export class ContinuousRunner {
    * to do.
    */
   async #spanOf(
-    plan: ContinuousPlan,
+    plan: ContinuousQueryPlan,
     { ran, done }: StoredContinuousQuery,
     now: bigint,
   ): Promise<TimeSpan> {
     const { intervals } = plan;
     if (ran !== "" && done !== "") {
       const known = { ran: BigInt(ran), done: BigInt(done) };
-      return spanSinceLastRun(intervals, known, now) ?? { from: known.done, to: known.done };
+      return timeSpanSinceLastRun(intervals, known, now) ?? { from: known.done, to: known.done };
     }
     const { from: current } = alignToWindows(intervals, { from: now, to: now + 1n });
-    const span = spanOfRun(intervals, now) ?? { from: current, to: current };
+    const span = timeSpanOfRun(intervals, now) ?? { from: current, to: current };
     if (done !== "") return { from: minOf(BigInt(done), span.from), to: span.to };
     const first = (await plan.firstPast()) ?? span.from;
     const { from } = alignToWindows(intervals, { from: first, to: first + 1n });

@@ -13,7 +13,7 @@ import { floorRemainder, maxOf, minOf } from "../../../base/bigints.ts";
  * The intervals of a continuous query in nanoseconds. `every` and `for` are 0 if the statement
  * omits them.
  */
-export interface ContinuousIntervals {
+export interface ContinuousQueryIntervals {
   readonly interval: bigint;
   readonly offset: bigint;
   readonly every: bigint;
@@ -27,20 +27,23 @@ export interface TimeSpan {
 }
 
 /** Returns the time between two runs. */
-export function runInterval({ every, interval }: ContinuousIntervals): bigint {
+export function intervalBetweenRuns({ every, interval }: ContinuousQueryIntervals): bigint {
   return every === 0n ? interval : every;
 }
 
 /** Returns the first scheduled time after `time`. */
-export function nextRun(intervals: ContinuousIntervals, time: bigint): bigint {
-  const every = runInterval(intervals);
+export function nextRunTime(intervals: ContinuousQueryIntervals, time: bigint): bigint {
+  const every = intervalBetweenRuns(intervals);
   return floorTo(time, every, intervals.offset) + every;
 }
 
 /** Returns the time span that a run at `time` computes, or undefined if no window is complete. */
-export function spanOfRun(intervals: ContinuousIntervals, time: bigint): TimeSpan | undefined {
+export function timeSpanOfRun(
+  intervals: ContinuousQueryIntervals,
+  time: bigint,
+): TimeSpan | undefined {
   const { interval, offset } = intervals;
-  const every = runInterval(intervals);
+  const every = intervalBetweenRuns(intervals);
   // A window that is longer than the time between runs is recomputed by each run until it ends.
   const ahead = interval < every ? 0n : interval - every;
   const from = floorTo(time + interval - lookBack(intervals) - 1n, interval, offset);
@@ -53,15 +56,15 @@ export function spanOfRun(intervals: ContinuousIntervals, time: bigint): TimeSpa
  * including missed ones. It starts no later than `done`, the end of the computed windows. Returns
  * undefined if it is empty.
  */
-export function spanSinceLastRun(
-  intervals: ContinuousIntervals,
+export function timeSpanSinceLastRun(
+  intervals: ContinuousQueryIntervals,
   { ran, done }: { readonly ran: bigint; readonly done: bigint },
   now: bigint,
 ): TimeSpan | undefined {
   // Use the scheduled time rather than `now`, because timers fire slightly late.
-  const due = nextRun(intervals, now) - runInterval(intervals);
-  const to = spanOfRun(intervals, due)?.to ?? done;
-  const first = spanOfRun(intervals, nextRun(intervals, ran))?.from ?? done;
+  const due = nextRunTime(intervals, now) - intervalBetweenRuns(intervals);
+  const to = timeSpanOfRun(intervals, due)?.to ?? done;
+  const first = timeSpanOfRun(intervals, nextRunTime(intervals, ran))?.from ?? done;
   const from = first < done ? first : done;
   return to > from ? { from, to } : undefined;
 }
@@ -71,22 +74,22 @@ export function spanSinceLastRun(
  * window.
  */
 export function latePointCutoff(
-  intervals: ContinuousIntervals,
+  intervals: ContinuousQueryIntervals,
   { ran, done }: { readonly ran: bigint; readonly done: bigint },
 ): bigint {
-  const next = spanOfRun(intervals, nextRun(intervals, ran));
+  const next = timeSpanOfRun(intervals, nextRunTime(intervals, ran));
   return next === undefined || next.from > done ? done : next.from;
 }
 
 /** Extends a time span to the boundaries of the windows that it overlaps. */
-export function alignToWindows(intervals: ContinuousIntervals, span: TimeSpan): TimeSpan {
+export function alignToWindows(intervals: ContinuousQueryIntervals, span: TimeSpan): TimeSpan {
   const { interval, offset } = intervals;
   const from = floorTo(span.from, interval, offset);
   return { from, to: floorTo(span.to - 1n, interval, offset) + interval };
 }
 
 /** Sorts spans, and merges those that touch or overlap. */
-export function mergeSpans(spans: readonly TimeSpan[]): TimeSpan[] {
+export function mergeTimeSpans(spans: readonly TimeSpan[]): TimeSpan[] {
   const merged: TimeSpan[] = [];
   for (const span of spans.toSorted((a, b) => (a.from < b.from ? -1 : 1))) {
     const last = merged.at(-1);
@@ -97,7 +100,7 @@ export function mergeSpans(spans: readonly TimeSpan[]): TimeSpan[] {
 }
 
 /** Returns the shortest span that contains all the times. `times` must not be empty. */
-export function spanAround(times: Iterable<bigint>): TimeSpan {
+export function enclosingTimeSpan(times: Iterable<bigint>): TimeSpan {
   let span: TimeSpan | undefined;
   for (const time of times) {
     span = { from: minOf(span?.from ?? time, time), to: maxOf(span?.to ?? time, time + 1n) };
@@ -105,9 +108,9 @@ export function spanAround(times: Iterable<bigint>): TimeSpan {
   return must(span);
 }
 
-function lookBack(intervals: ContinuousIntervals): bigint {
+function lookBack(intervals: ContinuousQueryIntervals): bigint {
   if (intervals.for !== 0n) return intervals.for;
-  const every = runInterval(intervals);
+  const every = intervalBetweenRuns(intervals);
   return intervals.interval < every ? every : intervals.interval;
 }
 

@@ -4,9 +4,9 @@ import type { SelectStatement } from "../../../influxql/ast.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { TIME_MAX } from "../../../models/series/catalog/series-time.ts";
-import type { CopyPlan } from "./continuous-copier.ts";
+import type { CopyingQueryPlan } from "./continuous-copier.ts";
 import { oldestSourceTime } from "./continuous-plan.ts";
-import type { ContinuousQueryParts } from "./continuous-parts.ts";
+import type { ContinuousQueryDependencies } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { parseTargetRejection } from "./rejection.ts";
 import { StaleCopyCandidates } from "./stale-copies.ts";
@@ -15,21 +15,24 @@ import { restrictToTimeSpan } from "./statement-span.ts";
 import { withoutFieldConditions } from "./unfiltered-statements.ts";
 import { writeSelectInto } from "../results/into.ts";
 import type { SeriesFeedPoints } from "../results/series-feed.ts";
-import { sourcePredicateOf } from "../results/statement-sources.ts";
+import { createSourcePredicate } from "../results/statement-sources.ts";
 import type { StatementDefaults } from "../results/statement-sources.ts";
 
 /** The time span that one step of a backfill copies. Other work runs between the steps. */
 const PAST_SPAN_NS = 7n * 86_400_000_000_000n;
 
 /** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
-export function planCopyingQuery(text: string, parts: ContinuousQueryParts): CopyPlan {
+export function planCopyingQuery(
+  text: string,
+  parts: ContinuousQueryDependencies,
+): CopyingQueryPlan {
   const [statement] = parseQuery(text);
   if (statement?.kind !== "create continuous query") {
     throw new QueryError("row of a continuous query has no such statement");
   }
   const { select, backfill } = statement;
   const place = { database: statement.database, policy: "" };
-  const reads = sourcePredicateOf(select, place, parts.catalog);
+  const reads = createSourcePredicate(select, place, parts.catalog);
   const withHint = (message: string | undefined): string | undefined => {
     return message === undefined ? undefined : parseTargetRejection(message, select.into).message;
   };
@@ -60,7 +63,10 @@ export function planCopyingQuery(text: string, parts: ContinuousQueryParts): Cop
 async function copyWrites(
   select: SelectStatement,
   { batches, removals }: Pick<SeriesFeedPoints, "batches" | "removals">,
-  { place, parts }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryParts },
+  {
+    place,
+    parts,
+  }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryDependencies },
 ): Promise<string | undefined> {
   const { runner } = parts;
   const { points, canLose } = withoutFieldConditions(

@@ -12,7 +12,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { bypassKey } from "../../layout/rows.ts";
-import { STREAM_RESUME_MS } from "./stream-log-retention.ts";
+import { STREAM_RESUME_PERIOD_MS } from "./stream-log-retention.ts";
 
 /**
  * The stored state. `until` is the record at which bypassing ended, and is absent while it
@@ -22,7 +22,7 @@ interface BypassRow {
   readonly until?: number;
 }
 
-export interface FeedBypassParts {
+export interface FeedBypassDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly isSpread: () => boolean;
@@ -31,17 +31,17 @@ export interface FeedBypassParts {
 }
 
 export class FeedBypass {
-  readonly #parts: FeedBypassParts;
+  readonly #parts: FeedBypassDependencies;
   /**
    * The monotonic time before which bypassing is not allowed, because streams of the previous
    * process may still resume.
    */
   readonly #notBefore: number;
 
-  constructor(parts: FeedBypassParts) {
+  constructor(parts: FeedBypassDependencies) {
     const hadStreams = rowIn(parts.shard.tip)?.until !== undefined;
     this.#parts = parts;
-    this.#notBefore = parts.clock.monotonic() + (hadStreams ? STREAM_RESUME_MS : 0);
+    this.#notBefore = parts.clock.monotonic() + (hadStreams ? STREAM_RESUME_PERIOD_MS : 0);
   }
 
   /**

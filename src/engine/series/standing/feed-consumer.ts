@@ -4,7 +4,10 @@
  * is retained from there, so every write is handled at least once.
  */
 import { logIndex } from "../../../base/ids.ts";
-import type { NamedDefinition, Definitions } from "../../../models/series/catalog/definitions.ts";
+import type {
+  NamedDefinition,
+  DefinitionStore,
+} from "../../../models/series/catalog/definitions.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { BatchingFeedReader } from "../results/batching-feed-reader.ts";
@@ -19,7 +22,7 @@ export interface FeedTaskOptions<Content extends object> {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly feed: SeriesFeed;
-  readonly definitions: Definitions<Content>;
+  readonly definitions: DefinitionStore<Content>;
   /**
    * Returns why a task may not run now, or undefined if it may. Call changed() when the result
    * changes.

@@ -1,13 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
-import { LateWindows, lateSpans, readSpans, storedSpans } from "./late-windows.ts";
+import {
+  LateWindows,
+  findLateWindows,
+  parseStoredTimeSpans,
+  serializeTimeSpans,
+} from "./late-windows.ts";
 
 const second = 1_000_000_000n;
 const intervals = { interval: 10n * second, offset: 0n, every: 0n, for: 0n };
 const span = (from: bigint, to: bigint) => ({ from: from * second, to: to * second });
 
-test("lateSpans() returns the windows of the points that a query reads", () => {
+test("findLateWindows() returns the windows of the points that a query reads", () => {
   const point = (time: bigint, measurementId = 1) => {
     return { seriesId: 1, measurementId, time: time * second, fields: { 0: 1 } };
   };
@@ -16,7 +21,7 @@ test("lateSpans() returns the windows of the points that a query reads", () => {
     intervals,
     readsPoint: ({ measurementIds }: typeof batch, row: number) => measurementIds[row] === 1,
   };
-  assert.deepEqual(lateSpans(batch, reads, 90n * second), [span(10n, 20n), span(30n, 40n)]);
+  assert.deepEqual(findLateWindows(batch, reads, 90n * second), [span(10n, 20n), span(30n, 40n)]);
 });
 
 test("LateWindows merges spans, and take() returns them once", () => {
@@ -24,7 +29,7 @@ test("LateWindows merges spans, and take() returns them once", () => {
   late.add("q", [span(0n, 10n), span(40n, 50n)]);
   late.add("q", [span(10n, 20n)]);
   assert.deepEqual(late.of("q"), [span(0n, 20n), span(40n, 50n)]);
-  assert.deepEqual(readSpans(storedSpans(late.of("q"))), late.of("q"));
+  assert.deepEqual(parseStoredTimeSpans(serializeTimeSpans(late.of("q"))), late.of("q"));
   assert.equal(late.take("q").length, 2);
   assert.equal(late.isEmpty, true);
   const apart = Array.from({ length: 1001 }, (_, n) => BigInt(n) * 20n);

@@ -4,9 +4,9 @@
  */
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import type { StoredSpan } from "../state/definition-contents.ts";
-import { alignToWindows, mergeSpans } from "./continuous-schedule.ts";
-import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
+import type { StoredTimeSpan } from "../state/definition-contents.ts";
+import { alignToWindows, mergeTimeSpans } from "./continuous-schedule.ts";
+import type { ContinuousQueryIntervals, TimeSpan } from "./continuous-schedule.ts";
 
 /**
  * The maximum number of separate time spans to recompute per query. Beyond it, they are merged into
@@ -16,7 +16,7 @@ const SPANS_MAX = 1000;
 
 /** The part of a query's plan that is needed to detect late points. */
 export interface LatePointFilter {
-  readonly intervals: ContinuousIntervals;
+  readonly intervals: ContinuousQueryIntervals;
   /** Returns true if the query reads the point in this row of the batch. */
   readonly readsPoint: (batch: WriteBatch, row: number) => boolean;
 }
@@ -35,7 +35,7 @@ export class LateWindows {
 
   add(query: string, spans: readonly TimeSpan[]): void {
     if (spans.length === 0) return;
-    const all = mergeSpans([...this.of(query), ...spans]);
+    const all = mergeTimeSpans([...this.of(query), ...spans]);
     const first = all[0];
     const last = all.at(-1);
     const isTooMany = all.length > SPANS_MAX && first !== undefined && last !== undefined;
@@ -58,11 +58,13 @@ export class LateWindows {
   }
 }
 
-export function storedSpans(spans: readonly TimeSpan[]): readonly StoredSpan[] | undefined {
+export function serializeTimeSpans(
+  spans: readonly TimeSpan[],
+): readonly StoredTimeSpan[] | undefined {
   return spans.length === 0 ? undefined : spans.map(({ from, to }) => [String(from), String(to)]);
 }
 
-export function readSpans(stored: readonly StoredSpan[] = []): TimeSpan[] {
+export function parseStoredTimeSpans(stored: readonly StoredTimeSpan[] = []): TimeSpan[] {
   return stored.map(([from, to]) => ({ from: BigInt(from), to: BigInt(to) }));
 }
 
@@ -70,7 +72,11 @@ export function readSpans(stored: readonly StoredSpan[] = []): TimeSpan[] {
  * Returns the windows of the batch's points that the query reads and that are earlier than
  * `before`.
  */
-export function lateSpans(batch: WriteBatch, reads: LatePointFilter, before: bigint): TimeSpan[] {
+export function findLateWindows(
+  batch: WriteBatch,
+  reads: LatePointFilter,
+  before: bigint,
+): TimeSpan[] {
   const { intervals } = reads;
   const lastSecond = Number(before / SECOND_NS) + 1;
   const spans: TimeSpan[] = [];
@@ -83,7 +89,7 @@ export function lateSpans(batch: WriteBatch, reads: LatePointFilter, before: big
     known = alignToWindows(intervals, { from: time, to: time + 1n });
     spans.push(known);
   }
-  return mergeSpans(spans);
+  return mergeTimeSpans(spans);
 }
 
 /** Returns the earliest time in a batch in nanoseconds, rounded down to a whole second. */

@@ -29,7 +29,7 @@ export const LOOP_PROBE_INTERVAL_MS = 10_000;
  */
 export const LOOP_CLEARED_AFTER_MS = 75_000;
 
-export interface ProbeLocation {
+export interface LoopProbeLocation {
   readonly databaseId: number;
   readonly policy: string;
 }
@@ -54,7 +54,7 @@ export class LoopProbes {
    * Creates a probe line. `onBack` is called when the line is written to the policy that it came
    * from.
    */
-  make(from: ProbeLocation, onBack: () => void): string {
+  make(from: LoopProbeLocation, onBack: () => void): string {
     const probe = `${MARK}${Buffer.from(this.#random.bytes(NAME_BYTES)).toString("hex")}\n`;
     const place = keyOf(from);
     this.#add(probe, { places: new Set([place]), home: { place, onBack } });
@@ -62,7 +62,7 @@ export class LoopProbes {
   }
 
   /** Finds the probes in a write, and returns those that reach this policy for the first time. */
-  arrived(lines: Uint8Array, at: ProbeLocation): string[] {
+  arrived(lines: Uint8Array, at: LoopProbeLocation): string[] {
     const bytes = Buffer.from(lines.buffer, lines.byteOffset, lines.length);
     const fresh: string[] = [];
     let start = bytes.indexOf(MARK);
@@ -92,7 +92,7 @@ export class LoopProbes {
 }
 
 /** Samples one line that a subscription has sent, and detects when that line is written again. */
-export class EchoDetector {
+export class ReturningLineDetector {
   readonly #clock: Clock;
   #line: string | undefined;
   /** The monotonic time at which the line was sampled. */
@@ -125,6 +125,6 @@ export class EchoDetector {
   }
 }
 
-function keyOf({ databaseId, policy }: ProbeLocation): string {
+function keyOf({ databaseId, policy }: LoopProbeLocation): string {
   return `${databaseId} ${policy}`;
 }

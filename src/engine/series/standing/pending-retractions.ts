@@ -8,7 +8,7 @@ import type { LogIndex } from "../../../base/ids.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 
 /** The maximum number of pending retracted points per query. */
-export const REMOVED_POINTS_MAX = 1_000_000;
+export const PENDING_RETRACTED_POINTS_MAX = 1_000_000;
 
 interface Waiting {
   readonly notes: { readonly index: LogIndex; readonly removal: PointRemoval }[];
@@ -22,7 +22,7 @@ export class PendingRetractions {
   /** Queues a retraction. Returns false if too many are pending. */
   add(query: string, removal: PointRemoval, index: LogIndex): boolean {
     const waiting = this.#waiting.get(query) ?? { notes: [], points: 0 };
-    if (waiting.points >= REMOVED_POINTS_MAX) return false;
+    if (waiting.points >= PENDING_RETRACTED_POINTS_MAX) return false;
     waiting.notes.push({ index, removal });
     waiting.points += removal.seriesIds.length;
     this.#waiting.set(query, waiting);

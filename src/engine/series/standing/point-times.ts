@@ -8,7 +8,7 @@
  *              the event was due before this object was created, or the counter was evicted
  */
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
-import { MS_NS } from "../../../models/series/catalog/series-time.ts";
+import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 
 /** The maximum number of counters, one for each pair of series and millisecond. */
 const COUNTS_MAX = 10_000;
@@ -38,7 +38,7 @@ export class PointTimeAllocator {
     series: string,
     partitions: number,
   ): bigint {
-    const start = BigInt(at) * MS_NS;
+    const start = BigInt(at) * MILLISECOND_NS;
     const key = `${at} ${series}`;
     const known = this.#counts.get(key);
     if (known !== undefined && known.count < HALF_MS) return start + BigInt(known.count++);

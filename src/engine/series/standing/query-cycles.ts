@@ -6,7 +6,7 @@
 import type { Measurement, SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
 import { regexTester } from "../state/match-series.ts";
 import { measurementsIn } from "../results/statement-sources.ts";
-import { fieldsRead, fieldsWritten, mayShareName } from "./statement-fields.ts";
+import { fieldNamesReadBy, fieldNamesWrittenBy, fieldNamesMayOverlap } from "./statement-fields.ts";
 
 /** Returns true if a query may read its own results, directly or through the other queries. */
 export function readsOwnResults(
@@ -38,7 +38,7 @@ function feeds(from: SelectStatement, to: SelectStatement): boolean {
     if (source.database !== into.database || source.policy !== into.policy) return false;
     return written.some((each) => mayBeSame(each, source));
   });
-  return isSameMeasurement && mayShareName(fieldsWritten(from), fieldsRead(to));
+  return isSameMeasurement && fieldNamesMayOverlap(fieldNamesWrittenBy(from), fieldNamesReadBy(to));
 }
 
 /**

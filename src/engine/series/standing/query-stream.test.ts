@@ -11,7 +11,7 @@ import { logIndex } from "../../../base/ids.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { LATE_WAIT_MS, streamQuery } from "./query-stream.ts";
+import { LATE_WINDOW_RESEND_DELAY_MS, streamQuery } from "./query-stream.ts";
 import type { StreamItem, StreamSource } from "./query-stream.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
 
@@ -136,7 +136,7 @@ test("streamQuery resends a window once for several late points", async () => {
   await each.pass(300_000);
   await each.write([1.5]);
   await each.write([1.6, 2.5]);
-  await each.pass(LATE_WAIT_MS);
+  await each.pass(LATE_WINDOW_RESEND_DELAY_MS);
   assert.deepEqual(each.taken(), ["window 1", "window 2"]);
 });
 

@@ -14,7 +14,7 @@
 import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
-import { MS_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts";
+import { MILLISECOND_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
@@ -22,7 +22,7 @@ import type { WindowFiller } from "./window-filler.ts";
 import type { SeriesFeedItem, SeriesFeedPoints, SeriesFeed } from "../results/series-feed.ts";
 
 /** How long late points are collected before their window is sent again. */
-export const LATE_WAIT_MS = 50;
+export const LATE_WINDOW_RESEND_DELAY_MS = 50;
 /**
  * The maximum number of open windows. Further windows are sent early, without waiting for their
  * end.
@@ -32,7 +32,7 @@ const OPEN_WINDOWS_MAX = 10_000;
  * How long a window with fill() waits for points in flight, whose groups would otherwise appear
  * empty.
  */
-export const FILL_WAIT_MS = 1000;
+export const FILLED_WINDOW_DELAY_MS = 1000;
 /**
  * The maximum number of missed windows that a stream with fill() catches up on. Older windows
  * become a gap.
@@ -176,7 +176,7 @@ class WindowStream {
     this.#last = token?.index ?? 0;
     this.#filled = source.fill?.();
     if (this.#filled === undefined) return;
-    this.#next = this.#windowOf(token?.time ?? BigInt(clock.now()) * MS_NS);
+    this.#next = this.#windowOf(token?.time ?? BigInt(clock.now()) * MILLISECOND_NS);
   }
 
   async *items(): AsyncGenerator<StreamItem, undefined> {
@@ -217,7 +217,7 @@ class WindowStream {
     let next = this.#next;
     const filled = this.#filled;
     if (next === undefined || filled === undefined) return undefined;
-    const time = BigInt(now) * MS_NS;
+    const time = BigInt(now) * MILLISECOND_NS;
     const first = this.#windowOf(time - MISSED_WINDOWS_MAX * (next.end - next.start));
     if (first.start > next.start) {
       this.#next = next = first;
@@ -282,7 +282,7 @@ class WindowStream {
     const now = this.#clock.now();
     const end = Number(window.end / 1_000_000n) + 1;
     const isFull = this.#open.size >= OPEN_WINDOWS_MAX;
-    const at = end > now && !isFull ? end : now + LATE_WAIT_MS;
+    const at = end > now && !isFull ? end : now + LATE_WINDOW_RESEND_DELAY_MS;
     this.#open.set(window.start, { ...window, at, since: this.#last });
   }
 
@@ -303,5 +303,5 @@ function spanOf({ start, end }: StreamWindow): TimeSpan {
  * have arrived.
  */
 function filledAt({ end }: StreamWindow): number {
-  return Number(end / MS_NS) + FILL_WAIT_MS;
+  return Number(end / MILLISECOND_NS) + FILLED_WINDOW_DELAY_MS;
 }

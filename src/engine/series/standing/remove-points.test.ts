@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
 import type { SeriesFeedItem } from "../results/series-feed.ts";
-import { findPoints, removePoints } from "./remove-points.ts";
+import { findTargetPoints, removeTargetPoints } from "./remove-points.ts";
 
-test("removePoints() removes only the given times, and the feed reports them", async () => {
+test("removeTargetPoints() removes only the given times, and the feed reports them", async () => {
   const db = await openQueryFixture();
   await db.write("m,host=a v=1 1\nm,host=a v=1 2\nm,host=a v=1 3\nm,host=b v=1 2\n");
   const points = (...times: bigint[]) => ({
@@ -14,9 +14,9 @@ test("removePoints() removes only the given times, and the feed reports them", a
     series: ["a", "c"].map((host) => ({ tags: [["host", host] as const], times: new Set(times) })),
   });
   const reader = new SeriesFeed(db.shard).read();
-  await removePoints(points(1n, 3n, 4n), db);
+  await removeTargetPoints(points(1n, 3n, 4n), db);
   const left = [{ tags: [["host", "a"]], times: new Set([2n]) }];
-  assert.deepEqual(await findPoints(points(1n, 2n, 3n), db), left);
+  assert.deepEqual(await findTargetPoints(points(1n, 2n, 3n), db), left);
   const { value }: IteratorResult<SeriesFeedItem, undefined> = await reader.next();
   assert.ok(value?.kind === "points");
   const told = value.removals.map(({ time, seriesIds }) => [time, seriesIds.length]);

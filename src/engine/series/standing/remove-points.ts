@@ -4,21 +4,21 @@ import { toBinaryString } from "../../../models/series/index/series-tags.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { findStoredPoints } from "../points/point-views.ts";
-import type { IndividualPoints } from "../points/point-views.ts";
+import type { PointsBySeriesAndTime } from "../points/point-views.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import type { TaggedTimestamps, TargetPoints } from "./continuous-parts.ts";
+import type { SeriesTimestamps, TargetPoints } from "./continuous-parts.ts";
 
-interface PointParts {
+interface TargetPointDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly models: SeriesModels;
 }
 
 /** Returns the given points that exist. */
-export async function findPoints(
+export async function findTargetPoints(
   points: TargetPoints,
-  parts: PointParts,
-): Promise<TaggedTimestamps[]> {
+  parts: TargetPointDependencies,
+): Promise<SeriesTimestamps[]> {
   const { series, ...asked } = idsOf(points, parts);
   if (series.size === 0) return [];
   const stored = await findStoredPoints(
@@ -35,22 +35,28 @@ export async function findPoints(
  * Deletes points, and resolves when that is durable. Points written after the call are not
  * affected. The log records the deleted points for downstream queries.
  */
-export async function removePoints(points: TargetPoints, parts: PointParts): Promise<void> {
+export async function removeTargetPoints(
+  points: TargetPoints,
+  parts: TargetPointDependencies,
+): Promise<void> {
   const { series, ...asked } = idsOf(points, parts);
   if (series.size > 0) await parts.models.points.retract(asked);
 }
 
-interface StoredSeries extends IndividualPoints {
+interface StoredSeries extends PointsBySeriesAndTime {
   /** The requested series that exist, by id. */
-  readonly series: ReadonlyMap<number, TaggedTimestamps>;
+  readonly series: ReadonlyMap<number, SeriesTimestamps>;
 }
 
-function idsOf({ target, name, series }: TargetPoints, parts: PointParts): StoredSeries {
+function idsOf(
+  { target, name, series }: TargetPoints,
+  parts: TargetPointDependencies,
+): StoredSeries {
   const { catalog, index } = parts.models;
   const database = catalog.requireDatabase(target.database);
   const { id: policyId } = catalog.requirePolicy(database, target.policy);
   const measurementId = catalog.measurement(database, name)?.id;
-  const found = new Map<number, TaggedTimestamps>();
+  const found = new Map<number, SeriesTimestamps>();
   for (const each of measurementId === undefined ? [] : series) {
     const present = each.tags.filter(([, value]) => value !== "");
     const stored = present.map(

@@ -6,14 +6,14 @@ import type { CancelSignal } from "../../../base/cancellation.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import { executeSelect } from "../../../influxql/execute-select.ts";
 import { planWithoutRunning } from "../../../influxql/plan-without-running.ts";
-import { listGroups, findAffectedWindows } from "../../../influxql/analyze-select.ts";
+import { listResultGroups, findAffectedWindows } from "../../../influxql/analyze-select.ts";
 import type { AffectedWindows } from "../../../influxql/analyze-select.ts";
 import { findLikelyMistakes } from "../../../influxql/likely-mistakes.ts";
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import type { MemoryAccount } from "../../../influxql/memory-account.ts";
 import type {
-  NamedGroup,
-  SeamlessSpan,
+  GroupNameAndTags,
+  IncrementalTimeSpan,
   SelectContext,
   SelectLimits,
   SeriesChunk,
@@ -22,7 +22,7 @@ import type { MeasurementInfo, SelectData } from "../../../influxql/select-data.
 import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
-import { MS_NS } from "../../../models/series/catalog/series-time.ts";
+import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { removalToBatch } from "../../../models/series/points/removal-note.ts";
 import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
@@ -37,8 +37,8 @@ import type { SourcePredicate, StatementDefaults } from "../results/statement-so
 import { openSelectSnapshot, openLocalSelectData } from "../state/select-snapshot.ts";
 import type { SelectSnapshot } from "../state/select-snapshot.ts";
 import { StoredSelectData, TagCache } from "../state/stored-select-data.ts";
-import { splitAtTypeChanges, restrictDataToSpan } from "../state/type-spans.ts";
-import type { UniformTypeSpan } from "../state/type-spans.ts";
+import { splitAtTypeChanges, restrictDataToTimeRange } from "../state/type-spans.ts";
+import type { UniformTypeTimeRange } from "../state/type-spans.ts";
 
 const limits: SelectLimits = {
   seriesMax: 0,
@@ -62,7 +62,7 @@ export class SelectRunner {
   readonly #tags: TagCache;
   /** Caches of derived data, shared by all queries that process the same write. */
   readonly #batches = new WeakMap<readonly WriteBatch[], BatchSelectData>();
-  readonly #spans = new WeakMap<readonly WriteBatch[], readonly UniformTypeSpan[]>();
+  readonly #spans = new WeakMap<readonly WriteBatch[], readonly UniformTypeTimeRange[]>();
   readonly #measurements = new WeakMap<readonly WriteBatch[], readonly MeasurementInfo[]>();
 
   constructor(options: SelectRunnerOptions) {
@@ -95,7 +95,7 @@ export class SelectRunner {
   async reach(
     statement: SelectStatement,
     place: StatementDefaults,
-    { seamless, groups }: { seamless: SeamlessSpan; groups: readonly NamedGroup[] },
+    { seamless, groups }: { seamless: IncrementalTimeSpan; groups: readonly GroupNameAndTags[] },
   ): Promise<AffectedWindows> {
     const { data, shards, release } = await this.#open();
     try {
@@ -112,9 +112,9 @@ export class SelectRunner {
     statement: SelectStatement,
     place: StatementDefaults,
     removals: readonly PointRemoval[],
-  ): Promise<NamedGroup[]> {
+  ): Promise<GroupNameAndTags[]> {
     const data = this.#batchData(removals.map(removalToBatch));
-    return listGroups(statement, this.#context(data, place));
+    return listResultGroups(statement, this.#context(data, place));
   }
 
   /** Returns warnings about likely mistakes in a statement, without running it. */
@@ -155,7 +155,7 @@ export class SelectRunner {
   ): AsyncGenerator<SeriesChunk> {
     const data = this.#dataOf(batches);
     for (const span of this.#spansOf(batches)) {
-      yield* executeSelect(statement, this.#context(restrictDataToSpan(data, span), place));
+      yield* executeSelect(statement, this.#context(restrictDataToTimeRange(data, span), place));
     }
   }
 
@@ -176,7 +176,7 @@ export class SelectRunner {
     });
   }
 
-  #spansOf(batches: readonly WriteBatch[]): readonly UniformTypeSpan[] {
+  #spansOf(batches: readonly WriteBatch[]): readonly UniformTypeTimeRange[] {
     return getOrCreate(this.#spans, batches, () => {
       const { shard, models } = this.#options;
       return splitAtTypeChanges(batches, { view: shard.tip, catalog: models.catalog });
@@ -224,7 +224,7 @@ export class SelectRunner {
       data,
       database,
       policy,
-      now: BigInt(clock.now()) * MS_NS,
+      now: BigInt(clock.now()) * MILLISECOND_NS,
       limits,
       memory: queryMemory,
       random: () => random.next(),

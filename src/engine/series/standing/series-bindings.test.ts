@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
-import { definitionKind, Definitions } from "../../../models/series/catalog/definitions.ts";
+import { definitionKind, DefinitionStore } from "../../../models/series/catalog/definitions.ts";
 import { SeriesBindings } from "./series-bindings.ts";
 import type { StoredSeriesBinding } from "../state/definition-contents.ts";
 
@@ -12,7 +12,7 @@ test("SeriesBindings writes only due events, each once", async () => {
   const events = await EventsShard.open({ partitions: 1, maxAttempts: 2 });
   const { shard, clock, model } = events;
   const kind = definitionKind.binding;
-  const definitions = new Definitions<StoredSeriesBinding>(kind, shard.tip);
+  const definitions = new DefinitionStore<StoredSeriesBinding>(kind, shard.tip);
   const warnings: string[] = [];
   const open = (): SeriesBindings =>
     new SeriesBindings({

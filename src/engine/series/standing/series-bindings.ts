@@ -10,7 +10,7 @@ import type { Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { BindingRunner, BindingMember } from "../../events/binding-runner.ts";
 import { seriesBindingGroupName } from "../../events/bound-groups.ts";
-import { bindingLine } from "./binding-point.ts";
+import { eventToLineProtocol } from "./binding-point.ts";
 import type { BindingSpec } from "./binding-point.ts";
 import type { FeedTaskOptions } from "./feed-consumer.ts";
 import { PointTimeAllocator } from "./point-times.ts";
@@ -185,7 +185,7 @@ class BoundTopic {
         return this.#times.timeOf(event, series, length);
       };
       const lines = delivery.events.map((event) => {
-        return bindingLine(decodeEvent(event), this.#plan, timeOf);
+        return eventToLineProtocol(decodeEvent(event), this.#plan, timeOf);
       });
       const text = lines.join("\n");
       this.problem = undefined;

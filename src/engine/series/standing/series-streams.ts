@@ -28,9 +28,9 @@ import { restrictToTimeSpan } from "./statement-span.ts";
 import { LagWarnings } from "../results/task-report.ts";
 import type { SeriesTaskReport } from "../results/task-report.ts";
 import {
-  sourcesRetainedFrom,
-  policyIdsOf,
-  sourcePredicateOf,
+  sourcesRetentionCutoff,
+  sourcePolicyIds,
+  createSourcePredicate,
 } from "../results/statement-sources.ts";
 import type { StatementDefaults } from "../results/statement-sources.ts";
 import { parseStreamStatement } from "./stream-statement.ts";
@@ -227,7 +227,7 @@ export class SeriesStreams {
     const { text, parameters, database, policy = "" } = request;
     const query = parseStreamStatement(text, now, parameters);
     const place = { database, policy };
-    const reads = sourcePredicateOf(query.statement, place, catalog);
+    const reads = createSourcePredicate(query.statement, place, catalog);
     const rows: SharedRows = new WeakMap();
     const ofBatches = (batches: readonly WriteBatch[]): Promise<readonly SeriesChunk[]> => {
       return getOrCreate(rows, batches, () => {
@@ -239,9 +239,9 @@ export class SeriesStreams {
       runner.stored(restrictToTimeSpan(windowed, { from: window.start, to: window.end }), place),
     );
     const { early } = query;
-    const policies = policyIdsOf(query.statement, place, catalog);
+    const policies = sourcePolicyIds(query.statement, place, catalog);
     const check = (): void => {
-      const found = policyIdsOf(query.statement, place, catalog);
+      const found = sourcePolicyIds(query.statement, place, catalog);
       // A different id means that the policy was dropped and recreated under the same name.
       if (found.some((id, at) => id !== policies[at])) throw databaseNotFound(database);
     };
@@ -249,7 +249,7 @@ export class SeriesStreams {
       reads,
       keptFrom: () => {
         const time = BigInt(clock.now()) * 1_000_000n;
-        return sourcesRetainedFrom(query.statement, place, { catalog, now: time });
+        return sourcesRetentionCutoff(query.statement, place, { catalog, now: time });
       },
       mayHave: (batches) => {
         try {

@@ -8,10 +8,13 @@ import { parseQuery } from "../../../influxql/parse.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
-import type { NamedDefinition, Definitions } from "../../../models/series/catalog/definitions.ts";
+import type {
+  NamedDefinition,
+  DefinitionStore,
+} from "../../../models/series/catalog/definitions.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
-import { MS_NS } from "../../../models/series/catalog/series-time.ts";
+import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { EngineStats } from "../../common/metrics.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesTaskKind, SeriesTaskPermissions } from "../results/task-owners.ts";
@@ -19,19 +22,19 @@ import type { FeedTaskOptions } from "./feed-consumer.ts";
 import type { SelectRunnerOptions } from "./select-runner.ts";
 import { SeriesBindings } from "./series-bindings.ts";
 import type { BindingPlan } from "./series-bindings.ts";
-import { ContinuousCopier } from "./continuous-copier.ts";
-import { continuousPlan } from "./continuous-plan.ts";
-import type { ContinuousPlan } from "./continuous-plan.ts";
-import type { ContinuousQueryParts } from "./continuous-parts.ts";
-import { ContinuousRunner } from "./continuous-runner.ts";
+import { CopyingQueryRunner } from "./continuous-copier.ts";
+import { planContinuousQuery } from "./continuous-plan.ts";
+import type { ContinuousQueryPlan } from "./continuous-plan.ts";
+import type { ContinuousQueryDependencies } from "./continuous-parts.ts";
+import { ContinuousQueryRunner } from "./continuous-runner.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { planCopyingQuery } from "./copy-plan.ts";
-import { findPoints, removePoints } from "./remove-points.ts";
+import { findTargetPoints, removeTargetPoints } from "./remove-points.ts";
 import { SelectRunner } from "./select-runner.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
 import type { StoredSeriesBinding } from "../state/definition-contents.ts";
 import { SeriesStreams } from "./series-streams.ts";
-import { subscriptionFilter } from "./subscription-filter.ts";
+import { createSubscriptionFilter } from "./subscription-filter.ts";
 import { SubscriptionSender } from "./subscription-sender.ts";
 import type { SendPoints } from "./subscription-sender.ts";
 import type {
@@ -65,12 +68,12 @@ export class SeriesTasks {
   readonly #options: SeriesTasksOptions;
   readonly #feed: SeriesFeed;
   readonly #runner: SelectRunner;
-  readonly #continuous: ContinuousRunner;
-  readonly #copier: ContinuousCopier;
+  readonly #continuous: ContinuousQueryRunner;
+  readonly #copier: CopyingQueryRunner;
   readonly #subscriptions: SubscriptionSender | undefined;
   readonly #bindings: SeriesBindings;
   /** The cached plans of continuous queries, by database and statement text. */
-  readonly #plans = new Map<string, ContinuousPlan>();
+  readonly #plans = new Map<string, ContinuousQueryPlan>();
   /** The cached SELECT statements of all continuous queries. */
   #selects: readonly SelectStatement[] | undefined;
   #unwatchPermissions: (() => void) | undefined;
@@ -88,11 +91,11 @@ export class SeriesTasks {
     this.bypass = new FeedBypass({ shard, clock, isSpread, isRead: (id) => this.#isRead(id) });
     const onOpen = (): number => this.bypass.streamOpens();
     this.streams = new SeriesStreams({ shard, clock, catalog, feed, runner, onOpen, warn });
-    this.#continuous = new ContinuousRunner({
+    this.#continuous = new ContinuousQueryRunner({
       ...this.#optionsOf("continuous query", models.continuousQueries),
       plan: (databaseId, text) => this.#continuousPlan(databaseId, text),
     });
-    this.#copier = new ContinuousCopier({
+    this.#copier = new CopyingQueryRunner({
       ...this.#optionsOf("continuous query", models.continuousQueries),
       plan: (text) => planCopyingQuery(text, this.#parts()),
     });
@@ -219,15 +222,15 @@ export class SeriesTasks {
   }
 
   #now(): bigint {
-    return BigInt(this.#options.clock.now()) * MS_NS;
+    return BigInt(this.#options.clock.now()) * MILLISECOND_NS;
   }
 
-  #continuousPlan(databaseId: number, text: string): ContinuousPlan {
+  #continuousPlan(databaseId: number, text: string): ContinuousQueryPlan {
     const key = `${databaseId} ${text}`;
-    return getOrCreate(this.#plans, key, () => continuousPlan(text, this.#parts()));
+    return getOrCreate(this.#plans, key, () => planContinuousQuery(text, this.#parts()));
   }
 
-  #parts(): ContinuousQueryParts {
+  #parts(): ContinuousQueryDependencies {
     const { models, writes, checkRoom } = this.#options;
     return {
       catalog: models.catalog,
@@ -236,8 +239,8 @@ export class SeriesTasks {
         checkRoom(request.database);
         return writes.write(request);
       },
-      find: (points) => findPoints(points, this.#options),
-      remove: (points) => removePoints(points, this.#options),
+      find: (points) => findTargetPoints(points, this.#options),
+      remove: (points) => removeTargetPoints(points, this.#options),
       now: () => this.#now(),
       queries: () => this.#continuousSelects(),
     };
@@ -253,7 +256,7 @@ export class SeriesTasks {
 
   #optionsOf<T extends object>(
     kind: SeriesTaskKind,
-    definitions: Definitions<T>,
+    definitions: DefinitionStore<T>,
   ): FeedTaskOptions<T> {
     return {
       ...this.#options,
@@ -273,7 +276,7 @@ export class SeriesTasks {
       random,
       filter: (subscription) => {
         const database = this.#databaseOf(subscription.databaseId);
-        return subscriptionFilter(subscription, { catalog, database, runner: this.#runner });
+        return createSubscriptionFilter(subscription, { catalog, database, runner: this.#runner });
       },
       send: (destination, lines, { databaseId, content }) => {
         const { name: database } = this.#databaseOf(databaseId);

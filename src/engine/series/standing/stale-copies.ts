@@ -12,19 +12,23 @@
  */
 import type { SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
-import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
+import type { GroupNameAndTags, SeriesChunk } from "../../../influxql/result.ts";
 import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
 import { windowOf } from "../../../influxql/select/compile/windows.ts";
 import { targetMeasurementName, writeSelectInto } from "../results/into.ts";
 import type { StatementDefaults } from "../results/statement-sources.ts";
-import type { ContinuousQueryParts } from "./continuous-parts.ts";
-import { spanAround } from "./continuous-schedule.ts";
+import type { ContinuousQueryDependencies } from "./continuous-parts.ts";
+import { enclosingTimeSpan } from "./continuous-schedule.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { StaleResultRemover, seriesMapKey } from "./stale-results.ts";
-import { columnsWritten, fieldsWritten, mayShareName } from "./statement-fields.ts";
+import {
+  expandedFieldsWrittenBy,
+  fieldNamesWrittenBy,
+  fieldNamesMayOverlap,
+} from "./statement-fields.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
 
-interface CandidateSeries extends NamedGroup {
+interface CandidateSeries extends GroupNameAndTags {
   readonly times: Set<bigint>;
 }
 
@@ -39,7 +43,7 @@ export class StaleCopyCandidates {
   }
 
   /** Adds the target points that correspond to these source points. */
-  add(source: NamedGroup, times: Iterable<bigint>): void {
+  add(source: GroupNameAndTags, times: Iterable<bigint>): void {
     const name = targetMeasurementName(source, this.#target);
     const key = seriesMapKey(name, source.tags);
     const series = this.#series.get(key) ?? { name, tags: source.tags, times: new Set() };
@@ -62,15 +66,18 @@ export class StaleCopyCandidates {
    */
   async reconcile(
     select: SelectStatement,
-    { place, parts }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryParts },
+    {
+      place,
+      parts,
+    }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryDependencies },
   ): Promise<string | undefined> {
     await this.#keepStored(parts);
     if (this.#series.size === 0) return undefined;
     const owners = [...this.#series.values()];
-    const span = spanAround(owners.flatMap(({ times }) => [...times]));
+    const span = enclosingTimeSpan(owners.flatMap(({ times }) => [...times]));
     const results = new StaleResultRemover(
       this.#target,
-      new Set(columnsWritten(select, { place, parts })),
+      new Set(expandedFieldsWrittenBy(select, { place, parts })),
     );
     const rows = this.#rowsOf(select, span, { place, parts });
     const { message } = await writeSelectInto(results.track(rows), select, parts.write);
@@ -82,7 +89,7 @@ export class StaleCopyCandidates {
     return message;
   }
 
-  async #keepStored({ find }: ContinuousQueryParts): Promise<void> {
+  async #keepStored({ find }: ContinuousQueryDependencies): Promise<void> {
     const byName = new Map<string, CandidateSeries[]>();
     for (const series of this.#series.values()) {
       if (series.times.size === 0) continue;
@@ -101,10 +108,13 @@ export class StaleCopyCandidates {
   async *#rowsOf(
     select: SelectStatement,
     span: TimeSpan,
-    { place, parts }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryParts },
+    {
+      place,
+      parts,
+    }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryDependencies },
   ): AsyncGenerator<SeriesChunk> {
     const { into = this.#target } = select;
-    const wants = (group: NamedGroup): boolean => this.#timesOf(group, into) !== undefined;
+    const wants = (group: GroupNameAndTags): boolean => this.#timesOf(group, into) !== undefined;
     for await (const chunk of parts.runner.stored(restrictToTimeSpan(select, span), place, {
       wants,
     })) {
@@ -113,7 +123,7 @@ export class StaleCopyCandidates {
     }
   }
 
-  #timesOf(source: NamedGroup, target: IntoTarget): Set<bigint> | undefined {
+  #timesOf(source: GroupNameAndTags, target: IntoTarget): Set<bigint> | undefined {
     if (this.#series.size === 0) return undefined;
     return this.#series.get(seriesMapKey(targetMeasurementName(source, target), source.tags))
       ?.times;
@@ -129,13 +139,13 @@ function sharesColumns(other: SelectStatement, select: SelectStatement): boolean
   const isPlain = [a, b].every(({ isSameName, splitBy }) => !isSameName && splitBy === undefined);
   if (isPlain && a.name !== b.name) return false;
   const isOther = printStatement(other) !== printStatement(select);
-  return isOther && mayShareName(fieldsWritten(other), fieldsWritten(select));
+  return isOther && fieldNamesMayOverlap(fieldNamesWrittenBy(other), fieldNamesWrittenBy(select));
 }
 
 function windowsAround(
   select: SelectStatement,
   span: TimeSpan,
-  parts: ContinuousQueryParts,
+  parts: ContinuousQueryDependencies,
 ): TimeSpan {
   const interval = compileInterval(select, parts.now());
   if (interval === undefined) return span;

@@ -10,18 +10,18 @@
  */
 import type { IntoTarget } from "../../../influxql/ast.ts";
 import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
-import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
-import { measurementNamed, selectAll } from "../../../influxql/select-all.ts";
-import { linesForTarget, targetMeasurementName, tagsOfRow } from "../results/into.ts";
+import type { GroupNameAndTags, SeriesChunk } from "../../../influxql/result.ts";
+import { measurementNamed, buildSelectAll } from "../../../influxql/select-all.ts";
+import { chunkToTargetLines, targetMeasurementName, tagsOfRow } from "../results/into.ts";
 import type { StatementDefaults } from "../results/statement-sources.ts";
-import type { ContinuousQueryParts, TaggedTimestamps } from "./continuous-parts.ts";
+import type { ContinuousQueryDependencies, SeriesTimestamps } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
 
 const noTags: ReadonlySet<string> = new Set();
 
 /** A series of the target that may have results. */
-export interface TargetSeries extends NamedGroup {
+export interface TargetSeries extends GroupNameAndTags {
   /** The timestamps to check. If omitted, all are checked. */
   readonly times?: ReadonlySet<bigint>;
 }
@@ -30,8 +30,8 @@ interface RemovalContext {
   readonly place: StatementDefaults;
   /** Returns true if the query can write a point with this timestamp. */
   readonly isOwnTime: (time: bigint) => boolean;
-  readonly parts: Pick<ContinuousQueryParts, "write" | "remove"> & {
-    readonly runner: Pick<ContinuousQueryParts["runner"], "stored">;
+  readonly parts: Pick<ContinuousQueryDependencies, "write" | "remove"> & {
+    readonly runner: Pick<ContinuousQueryDependencies["runner"], "stored">;
   };
 }
 
@@ -85,19 +85,19 @@ export class StaleResultRemover {
   ): Promise<void> {
     const { database, policy } = this.#target;
     const known = new Map(owners.map((owner) => [seriesMapKey(owner.name, owner.tags), owner]));
-    const ownerOf = ({ name, tags }: NamedGroup): TargetSeries | undefined => {
+    const ownerOf = ({ name, tags }: GroupNameAndTags): TargetSeries | undefined => {
       const group = tags.filter(
         ([key]) => key !== histogramBinColumn || !this.#tagColumns.has(key),
       );
       return known.get(seriesMapKey(name, group));
     };
-    const wants = (group: NamedGroup): boolean => ownerOf(group) !== undefined;
+    const wants = (group: GroupNameAndTags): boolean => ownerOf(group) !== undefined;
     for (const name of new Set(owners.map((owner) => owner.name))) {
-      const stale = new Map<string, TaggedTimestamps & { readonly times: Set<bigint> }>();
+      const stale = new Map<string, SeriesTimestamps & { readonly times: Set<bigint> }>();
       const kept: string[] = [];
       const target = { database, policy, name, isSameName: false };
       const stored = restrictToTimeSpan(
-        selectAll([measurementNamed(name, database, policy)]),
+        buildSelectAll([measurementNamed(name, database, policy)]),
         span,
       );
       for await (const chunk of parts.runner.stored(stored, place, { wants })) {
@@ -114,7 +114,7 @@ export class StaleResultRemover {
           if (rest.every((value, at) => value === row[at])) continue;
           if (!stale.has(key)) stale.set(key, { tags: chunk.tags, times: new Set() });
           stale.get(key)?.times.add(time);
-          kept.push(...linesForTarget({ ...chunk, rows: [rest] }, target, noTags));
+          kept.push(...chunkToTargetLines({ ...chunk, rows: [rest] }, target, noTags));
         }
       }
       if (stale.size === 0) continue;

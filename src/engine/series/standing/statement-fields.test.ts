@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { fieldsRead, fieldsWritten } from "./statement-fields.ts";
+import { fieldNamesReadBy, fieldNamesWrittenBy } from "./statement-fields.ts";
 
-test("fieldsRead() and fieldsWritten() know the names, unless a pattern stands for them", () => {
+test("fieldNamesReadBy() and fieldNamesWrittenBy() know the names, unless a pattern stands for them", () => {
   const cases = {
     "mean(v) AS m, max(w) FROM cpu WHERE x > 1": ["v,w,x", "m,max"],
     "sum(d) FROM (SELECT v AS d FROM cpu)": ["d,v", "sum"],
@@ -13,7 +13,7 @@ test("fieldsRead() and fieldsWritten() know the names, unless a pattern stands f
   for (const [text, expected] of Object.entries(cases)) {
     const [select] = parseQuery(`SELECT ${text}`);
     assert.ok(select?.kind === "select");
-    const found = [fieldsRead(select), fieldsWritten(select)];
+    const found = [fieldNamesReadBy(select), fieldNamesWrittenBy(select)];
     assert.deepEqual(
       found.map((names) => names && [...names].join()),
       expected,

@@ -4,11 +4,11 @@ import { columnNames } from "../../../influxql/select/compile/column-names.ts";
 import { anyExpression, childExpressions } from "../../../influxql/walk.ts";
 import { measurementsIn } from "../results/statement-sources.ts";
 import type { StatementDefaults } from "../results/statement-sources.ts";
-import type { ContinuousQueryParts } from "./continuous-parts.ts";
+import type { ContinuousQueryDependencies } from "./continuous-parts.ts";
 
 interface SchemaContext {
   readonly place: StatementDefaults;
-  readonly parts: Pick<ContinuousQueryParts, "catalog" | "runner">;
+  readonly parts: Pick<ContinuousQueryDependencies, "catalog" | "runner">;
 }
 
 /** A set of field names, or undefined if any name is possible. */
@@ -18,7 +18,7 @@ export type FieldNames = ReadonlySet<string> | undefined;
  * Returns the names that a SELECT reads. They may include tags, which is harmless because no field
  * shares the name of a tag that is read.
  */
-export function fieldsRead(select: SelectStatement): FieldNames {
+export function fieldNamesReadBy(select: SelectStatement): FieldNames {
   const names = new Set<string>();
   return addFieldsRead(select, names) ? names : undefined;
 }
@@ -26,17 +26,17 @@ export function fieldsRead(select: SelectStatement): FieldNames {
 /**
  * Returns the columns that INTO writes, or undefined if the statement has a wildcard or a pattern.
  */
-export function fieldsWritten({ fields }: SelectStatement): FieldNames {
+export function fieldNamesWrittenBy({ fields }: SelectStatement): FieldNames {
   if (fields.some(({ expression }) => anyExpression(expression, isPattern))) return undefined;
   return new Set(columnNames(fields));
 }
 
-/** Like fieldsWritten(), but expands wildcards and patterns against the current schema. */
-export function columnsWritten(
+/** Like fieldNamesWrittenBy(), but expands wildcards and patterns against the current schema. */
+export function expandedFieldsWrittenBy(
   select: SelectStatement,
   { place, parts }: SchemaContext,
 ): Iterable<string> {
-  return fieldsWritten(select) ?? parts.runner.plan(select, place).columns.slice(1);
+  return fieldNamesWrittenBy(select) ?? parts.runner.plan(select, place).columns.slice(1);
 }
 
 /** Returns a function that checks whether any source has a field with a given name. */
@@ -54,7 +54,7 @@ export function sourceFieldPredicate(
   };
 }
 
-export function mayShareName(a: FieldNames, b: FieldNames): boolean {
+export function fieldNamesMayOverlap(a: FieldNames, b: FieldNames): boolean {
   if (a === undefined || b === undefined) return true;
   for (const name of a) if (b.has(name)) return true;
   return false;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { STREAM_RESUME_MS, StreamLogRetention } from "./stream-log-retention.ts";
+import { STREAM_RESUME_PERIOD_MS, StreamLogRetention } from "./stream-log-retention.ts";
 
 test("StreamLogRetention retains the recent log for streams, also after they disconnect", async () => {
   const clock = new SimulatedClock();
@@ -20,11 +20,11 @@ test("StreamLogRetention retains the recent log for streams, also after they dis
   hold.begin();
   shard.durableIndex = logIndex(20);
   assert.equal(first(), 11, "what was written since the stream began");
-  await clock.advance(STREAM_RESUME_MS);
+  await clock.advance(STREAM_RESUME_PERIOD_MS);
   shard.durableIndex = logIndex(30);
   assert.equal(first(), 21);
   hold.end();
-  await clock.advance(STREAM_RESUME_MS - 1);
+  await clock.advance(STREAM_RESUME_PERIOD_MS - 1);
   assert.equal(first(), 21);
   await clock.advance(1);
   assert.equal(first(), 31, "nobody comes back any more");

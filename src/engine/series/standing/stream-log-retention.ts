@@ -1,10 +1,11 @@
 /**
- * Retains the last STREAM_RESUME_MS of the log while streams are open, and for that long after the
- * last stream ends. A stream that loses its connection can then resume without a gap. Times are
- * mapped to log positions by marks, each a time and the newest durable record at that time:
+ * Retains the last STREAM_RESUME_PERIOD_MS of the log while streams are open, and for that long
+ * after the last stream ends. A stream that loses its connection can then resume without a gap.
+ * Times are mapped to log positions by marks, each a time and the newest durable record at that
+ * time:
  *
  *   marks:   12:00 → record 40    12:03 → record 90    12:06 → record 130
- *   at 12:08 the log is held from record 90 on: the newest mark that is STREAM_RESUME_MS old
+ *   at 12:08 the log is held from record 90 on: the newest mark that is STREAM_RESUME_PERIOD_MS old
  *
  * A mark is added each time the log is about to be trimmed, so no timers are needed.
  */
@@ -14,7 +15,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 
 /** How long a disconnected stream can resume without a gap. */
-export const STREAM_RESUME_MS = 5 * 60_000;
+export const STREAM_RESUME_PERIOD_MS = 5 * 60_000;
 
 interface Mark {
   readonly at: number;
@@ -37,7 +38,7 @@ export class StreamLogRetention {
   }
 
   get isNeeded(): boolean {
-    return this.#streams > 0 || this.#lastEnd > this.#clock.now() - STREAM_RESUME_MS;
+    return this.#streams > 0 || this.#lastEnd > this.#clock.now() - STREAM_RESUME_PERIOD_MS;
   }
 
   /** Must be called when a stream is opened. */
@@ -52,7 +53,7 @@ export class StreamLogRetention {
   }
 
   #first(): LogIndex {
-    const since = this.#clock.now() - STREAM_RESUME_MS;
+    const since = this.#clock.now() - STREAM_RESUME_PERIOD_MS;
     if (this.isNeeded) this.#mark();
     else this.#marks = [];
     while ((this.#marks[1]?.at ?? Number.POSITIVE_INFINITY) <= since) this.#marks.shift();

@@ -4,7 +4,7 @@
  */
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { parseCondition } from "../../../influxql/parse.ts";
-import { measurementNamed, selectAll } from "../../../influxql/select-all.ts";
+import { measurementNamed, buildSelectAll } from "../../../influxql/select-all.ts";
 import type { Catalog, SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
 import { policyNotFound } from "../../../models/series/catalog/series-error.ts";
@@ -13,16 +13,16 @@ import type { SelectRunner } from "./select-runner.ts";
 import type { StoredSubscription } from "../state/definition-contents.ts";
 import type { SubscriptionFilter } from "./subscription-sender.ts";
 
-export interface SubscriptionFilterParts {
+export interface SubscriptionFilterDependencies {
   readonly catalog: Catalog;
   readonly database: SeriesDatabase;
   readonly runner: Pick<SelectRunner, "batches">;
 }
 
 /** Throws NOT_FOUND if the subscription's policy was dropped. */
-export function subscriptionFilter(
+export function createSubscriptionFilter(
   { content }: NamedDefinition<StoredSubscription>,
-  { catalog, database, runner }: SubscriptionFilterParts,
+  { catalog, database, runner }: SubscriptionFilterDependencies,
 ): SubscriptionFilter {
   const policy = catalog.policy(database, content.policy);
   if (policy === undefined) throw policyNotFound(content.policy);
@@ -35,7 +35,11 @@ export function subscriptionFilter(
       if (name === undefined) continue;
       // Query each measurement separately, because a field name may have different types in
       // different measurements.
-      yield* runner.batches({ ...selectAll([measurementNamed(name)]), condition }, place, batches);
+      yield* runner.batches(
+        { ...buildSelectAll([measurementNamed(name)]), condition },
+        place,
+        batches,
+      );
     }
     return undefined;
   };

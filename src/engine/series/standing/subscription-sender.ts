@@ -24,12 +24,12 @@ import type { StoredSubscription } from "../state/definition-contents.ts";
 import type { FeedTaskOptions } from "./feed-consumer.ts";
 import { FeedConsumer } from "./feed-consumer.ts";
 import {
-  EchoDetector,
+  ReturningLineDetector,
   LOOP_CLEARED_AFTER_MS,
   LoopProbes,
   LOOP_PROBE_INTERVAL_MS,
 } from "./loop-probes.ts";
-import type { ProbeLocation } from "./loop-probes.ts";
+import type { LoopProbeLocation } from "./loop-probes.ts";
 
 const BACKOFF = { firstMs: 100, maxMs: 30_000 };
 /** The maximum number of foreign loop probes that a sender forwards concurrently. */
@@ -74,7 +74,7 @@ export class SubscriptionSender {
   /**
    * Checks a line protocol body for loop probes and forwards them. Must be called for every write.
    */
-  written(lines: Uint8Array, at: ProbeLocation): void {
+  written(lines: Uint8Array, at: LoopProbeLocation): void {
     if (this.#senders.running.size === 0) return;
     for (const probe of this.#probes.arrived(lines, at)) {
       for (const sender of this.#senders.running.values()) sender.forwardProbe(probe, at);
@@ -154,7 +154,7 @@ class DestinationSender extends FeedConsumer<StoredSubscription> {
    * Forwards a probe if this subscription sends all points of the policy that the probe was written
    * to.
    */
-  forwardProbe(probe: string, { databaseId, policy }: ProbeLocation): void {
+  forwardProbe(probe: string, { databaseId, policy }: LoopProbeLocation): void {
     const { content } = this.definition;
     if (databaseId !== this.definition.databaseId || policy !== content.policy) return;
     if (content.condition !== undefined || this.#passingOn >= FORWARDED_PROBES_MAX) return;
@@ -173,7 +173,7 @@ class DestinationSender extends FeedConsumer<StoredSubscription> {
 
   async #run(): Promise<void> {
     const { filter, shown, warn, shard, clock } = this.#options;
-    const echoes = new EchoDetector(clock);
+    const echoes = new ReturningLineDetector(clock);
     const title = `Subscription ${shown(this.definition)}`;
     try {
       const select = filter(this.definition);

@@ -3,18 +3,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
-import type { ContinuousQueryParts } from "./continuous-parts.ts";
+import type { ContinuousQueryDependencies } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { windowResultWriter } from "./window-result-writer.ts";
+import { createWindowResultWriter } from "./window-result-writer.ts";
 
-test("windowResultWriter() takes more groups at once as long as they have few values", async () => {
+test("createWindowResultWriter() takes more groups at once as long as they have few values", async () => {
   const [select] = parseQuery("SELECT sum(v) INTO t FROM cpu GROUP BY time(10u)");
   assert.ok(select?.kind === "select");
-  const write = windowResultWriter(select, {
+  const write = createWindowResultWriter(select, {
     place: { database: "db", policy: "" },
     interval: { ns: 10n, months: 0, offsetNs: 0n, zone: undefined },
     // Without rows and groups to check, nothing is written or read.
-    parts: {} as ContinuousQueryParts,
+    parts: {} as ContinuousQueryDependencies,
   });
   const spans: string[] = [];
   async function* rowsOf({ from, to }: TimeSpan): AsyncGenerator<SeriesChunk> {

@@ -4,24 +4,24 @@
  */
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import { functionTraitsOf } from "../../../influxql/functions/function-traits.ts";
-import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
+import type { GroupNameAndTags, SeriesChunk } from "../../../influxql/result.ts";
 import { hasUniformWindows, windowOf } from "../../../influxql/select/compile/windows.ts";
-import type { TimeInterval } from "../../../influxql/select/compile/windows.ts";
+import type { GroupByInterval } from "../../../influxql/select/compile/windows.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
 import type { StatementDefaults } from "../results/statement-sources.ts";
 import { targetMeasurementName, tagColumnsOf, writeSelectInto } from "../results/into.ts";
-import type { ContinuousQueryParts } from "./continuous-parts.ts";
+import type { ContinuousQueryDependencies } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { columnsWritten } from "./statement-fields.ts";
+import { expandedFieldsWrittenBy } from "./statement-fields.ts";
 import { StaleResultRemover } from "./stale-results.ts";
 
 /** The approximate number of values that are compared with the target in one batch. */
 const VALUES_AT_ONCE = 50_000;
 
-export interface ContinuousRunParts {
+export interface ContinuousRunDependencies {
   readonly place: StatementDefaults;
-  readonly interval: TimeInterval;
-  readonly parts: ContinuousQueryParts;
+  readonly interval: GroupByInterval;
+  readonly parts: ContinuousQueryDependencies;
 }
 
 export interface WindowResultSource {
@@ -30,7 +30,7 @@ export interface WindowResultSource {
    * Returns the groups whose old results are deleted unless the new rows include them. If omitted,
    * nothing is deleted.
    */
-  readonly ownersOf?: ((groups: TimeSpan) => Promise<readonly NamedGroup[]>) | undefined;
+  readonly ownersOf?: ((groups: TimeSpan) => Promise<readonly GroupNameAndTags[]>) | undefined;
 }
 
 /**
@@ -41,9 +41,9 @@ export type WriteWindowResults = (
   rows: WindowResultSource,
 ) => Promise<string | undefined>;
 
-export function windowResultWriter(
+export function createWindowResultWriter(
   select: SelectStatement,
-  { place, interval, parts }: ContinuousRunParts,
+  { place, interval, parts }: ContinuousRunDependencies,
 ): WriteWindowResults {
   const tagColumns = tagColumnsOf(select);
   const keepsTimes = select.fields.some(({ expression }) => anyExpression(expression, picksPoints));
@@ -55,7 +55,7 @@ export function windowResultWriter(
     if (ownersOf === undefined || into === undefined) {
       return (await writeSelectInto(rowsOf(groups), select, parts.write)).message;
     }
-    const columns = new Set(columnsWritten(select, { place, parts }));
+    const columns = new Set(expandedFieldsWrittenBy(select, { place, parts }));
     let refused: string | undefined;
     let count = 1n;
     for (let { from } = groups; from < groups.to;) {

@@ -1,7 +1,7 @@
 /** The stored forms of continuous queries, subscriptions, bindings and API keys. */
 
 /** The start and exclusive end of a time span, as decimal strings of Unix nanoseconds. */
-export type StoredSpan = readonly [from: string, to: string];
+export type StoredTimeSpan = readonly [from: string, to: string];
 
 /** The stored row of a continuous query. continuous-runner.ts describes its progress fields. */
 export interface StoredContinuousQuery {
@@ -14,7 +14,7 @@ export interface StoredContinuousQuery {
   readonly done: string;
   readonly seen: number;
   /** The time spans that received late points and have not been recomputed yet. */
-  readonly late?: readonly StoredSpan[] | undefined;
+  readonly late?: readonly StoredTimeSpan[] | undefined;
   /**
    * Whether the query has no GROUP BY time. continuous-copier.ts then runs it, starting after
    * record `seen`.

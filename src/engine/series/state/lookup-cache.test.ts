@@ -4,11 +4,11 @@ import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { ShardGroupCache } from "../../../models/series/catalog/shard-groups.ts";
-import { LOOKUP_BYTES_MAX } from "./lookup-cache.ts";
+import { LOOKUP_CACHE_BYTES_MAX } from "./lookup-cache.ts";
 import { openLocalSelectData } from "./select-snapshot.ts";
 import { TagCache } from "./stored-select-data.ts";
 
-test("LookupCache gives the results of uncached queries after every change", async (t) => {
+test("SeriesLookupCache gives the results of uncached queries after every change", async (t) => {
   const { ask, write, models } = await openQueryFixture("m,h=a v=1 1");
   const run = async (text: string): Promise<void> => assert.doesNotMatch(await ask(text), /error/);
   const queries = ["m WHERE h = 'a'", "m WHERE k = 'a'", "m WHERE time > 100d", "m GROUP BY *"]
@@ -38,7 +38,7 @@ test("LookupCache gives the results of uncached queries after every change", asy
   }
 });
 
-test("LookupCache keeps snapshots from before and after a new series apart", async () => {
+test("SeriesLookupCache keeps snapshots from before and after a new series apart", async () => {
   const { shard, models, a } = await openSeriesFixture();
   const { index } = models;
   const open = () => openLocalSelectData({ shard, models, tags: new TagCache(index) });
@@ -60,7 +60,7 @@ test("LookupCache keeps snapshots from before and after a new series apart", asy
   assert.deepEqual(seen, ["host 0", "host 0", "dc,host 1"]);
 });
 
-test("LookupCache survives new points, but not a rollback or its size limit", async (t) => {
+test("SeriesLookupCache survives new points, but not a rollback or its size limit", async (t) => {
   const { shard, models, a, write } = await openSeriesFixture();
   const { mock } = t.mock.method(models.index, "seriesWithTag");
   const readsOf = (value: string): number => {
@@ -74,6 +74,6 @@ test("LookupCache survives new points, but not a rollback or its size limit", as
   assert.equal(readsOf("a"), 0);
   models.index.rebuild(shard.tip);
   assert.equal(readsOf("a"), 1);
-  for (const letter of "xy") readsOf(letter.repeat(LOOKUP_BYTES_MAX / 4));
+  for (const letter of "xy") readsOf(letter.repeat(LOOKUP_CACHE_BYTES_MAX / 4));
   assert.equal(readsOf("a"), 1);
 });

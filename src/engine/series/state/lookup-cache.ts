@@ -11,7 +11,7 @@ import type { SeriesIndex, TagKeyValue } from "../../../models/series/index/seri
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
-export const LOOKUP_BYTES_MAX = 4 * 1024 * 1024;
+export const LOOKUP_CACHE_BYTES_MAX = 4 * 1024 * 1024;
 /** Estimated overhead of an entry. */
 const ENTRY_BYTES = 256;
 
@@ -20,7 +20,7 @@ export interface CachedSeriesLookups {
   readonly groups: ShardGroupCache;
 }
 
-export class LookupCache {
+export class SeriesLookupCache {
   readonly #shard: Shard;
   readonly #index: SeriesIndex;
   #cached: CachedIndex;
@@ -94,8 +94,8 @@ class CachedIndex {
    */
   #reserve(bytes: number): boolean {
     const size = bytes + ENTRY_BYTES;
-    if (size > LOOKUP_BYTES_MAX) return false;
-    if (this.#bytes + size > LOOKUP_BYTES_MAX) {
+    if (size > LOOKUP_CACHE_BYTES_MAX) return false;
+    if (this.#bytes + size > LOOKUP_CACHE_BYTES_MAX) {
       this.#tagKeys.clear();
       this.#series.clear();
       this.#bytes = 0;

@@ -8,14 +8,14 @@ import type { Measurement } from "../../../models/series/catalog/measurement.ts"
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import { matchSeriesInSteps, tagValueMatcher } from "./match-series.ts";
 import type { SeriesStatementContext } from "./statement-context.ts";
-import type { Steps } from "./steps.ts";
+import type { PausableSteps } from "./steps.ts";
 import { ITEMS_PER_STEP } from "./steps.ts";
 
 export function* matchMeasurement(
   condition: Expression | undefined,
   measurement: Measurement,
   state: SeriesStatementContext,
-): Steps<boolean> {
+): PausableSteps<boolean> {
   if (condition === undefined) return true;
   if (condition.kind === "parens") {
     return yield* matchMeasurement(condition.inner, measurement, state);
@@ -35,7 +35,7 @@ function* compare(
   { operator, left, right }: BinaryExpression,
   measurement: Measurement,
   { models, view }: SeriesStatementContext,
-): Steps<boolean> {
+): PausableSteps<boolean> {
   if (left.kind !== "reference") throw refusal(`left side of '${operator}' must be a tag key`);
   if (!["=", "!=", "=~", "!~"].includes(operator)) throw refusal("invalid tag comparison operator");
   if (right.kind !== "string" && right.kind !== "regex") {

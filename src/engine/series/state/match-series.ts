@@ -4,7 +4,7 @@
  * else are rejected, as in InfluxDB 1.x.
  */
 import type { Expression } from "../../../influxql/ast.ts";
-import { compilePattern } from "../../../influxql/select/plan/evaluate.ts";
+import { compileCachedRegex } from "../../../influxql/select/plan/evaluate.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
@@ -17,7 +17,7 @@ import {
 } from "../../../models/series/index/series-ids.ts";
 import type { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Steps } from "./steps.ts";
+import type { PausableSteps } from "./steps.ts";
 import { runStepsToEnd, ITEMS_PER_STEP } from "./steps.ts";
 
 export interface SeriesMatchContext {
@@ -45,7 +45,7 @@ export function matchSeries(
 export function* matchSeriesInSteps(
   condition: Expression | undefined,
   place: SeriesMatchContext,
-): Steps<SeriesIds> {
+): PausableSteps<SeriesIds> {
   if (condition === undefined) return all(place);
   switch (condition.kind) {
     case "parens":
@@ -80,7 +80,7 @@ function all({ index, view, measurement }: SeriesMatchContext): SeriesIds {
 function* matchBinary(
   condition: Extract<Expression, { kind: "binary" }>,
   place: SeriesMatchContext,
-): Steps<SeriesIds> {
+): PausableSteps<SeriesIds> {
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
     const one = yield* matchSeriesInSteps(left, place);
@@ -106,13 +106,16 @@ function* matchBinary(
 }
 
 /** Returns the series that can satisfy a negated comparison of this tag. */
-function* candidates(key: string, place: SeriesMatchContext): Steps<SeriesIds> {
+function* candidates(key: string, place: SeriesMatchContext): PausableSteps<SeriesIds> {
   const { needsTag = false } = place;
   return !needsTag || key === "_name" ? all(place) : yield* withKey(key, place);
 }
 
 /** Returns the series that have the tag. */
-function* withKey(key: string, { index, view, measurement }: SeriesMatchContext): Steps<SeriesIds> {
+function* withKey(
+  key: string,
+  { index, view, measurement }: SeriesMatchContext,
+): PausableSteps<SeriesIds> {
   const sets: SeriesIds[] = [];
   for (const set of index.setsWithKey(view, measurement.id, key)) {
     if (sets.push(set) % ITEMS_PER_STEP === 0) yield;
@@ -138,7 +141,7 @@ export function tagValueMatcher(operand: Expression): Tester {
 
 /** Returns a function that tests whether a text contains a match of the regular expression. */
 export function regexTester(source: string): (text: string) => boolean {
-  const pattern = compilePattern(source);
+  const pattern = compileCachedRegex(source);
   return (text) => pattern.matcher(text).find();
 }
 
@@ -146,7 +149,7 @@ function* seriesWith(
   key: string,
   { exact, matches }: Tester,
   place: SeriesMatchContext,
-): Steps<SeriesIds> {
+): PausableSteps<SeriesIds> {
   const { index, view, measurement, needsTag = false } = place;
   if (key === "_name") return matches(measurement.name) ? all(place) : emptySeriesIds;
   if (exact !== undefined && exact !== "") {

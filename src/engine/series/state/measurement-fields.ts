@@ -29,7 +29,7 @@ export function shardGroupsInRange(
 }
 
 /** Returns the fields that have points in the time range, with their types in that range. */
-export function fieldsInSpan(
+export function fieldsInTimeRange(
   measurement: Measurement,
   span: ShardGroupRange,
 ): readonly FieldInfo[] {
@@ -51,7 +51,7 @@ export function fieldsInSpan(
  * Returns one entry for each type that a field has in the time range. A field with only one type is
  * included even if it has no points.
  */
-export function fieldTypesInSpan(
+export function fieldTypesInTimeRange(
   measurement: Measurement,
   span: ShardGroupRange,
 ): readonly Field[] {

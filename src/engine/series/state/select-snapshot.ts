@@ -7,7 +7,7 @@ import type { SeriesModels } from "./series-models.ts";
 import { StoredSelectData } from "./stored-select-data.ts";
 import type { TagCache } from "./stored-select-data.ts";
 
-interface StoredParts {
+interface SelectSnapshotDependencies {
   readonly shard: Shard;
   readonly models: SeriesModels;
   readonly tags: TagCache;
@@ -24,7 +24,11 @@ export interface SelectSnapshot {
  * Opens a snapshot with only this shard's points, which is enough for planning. The caller must
  * release it.
  */
-export function openLocalSelectData({ shard, models, tags }: StoredParts): StoredSelectData {
+export function openLocalSelectData({
+  shard,
+  models,
+  tags,
+}: SelectSnapshotDependencies): StoredSelectData {
   const snapshot = shard.snapshot();
   const points = models.storage.view();
   const lookups = models.lookups.current();
@@ -33,7 +37,7 @@ export function openLocalSelectData({ shard, models, tags }: StoredParts): Store
 
 /** Opens snapshots of all shards. With a single shard, the result is returned synchronously. */
 export function openSelectSnapshot(
-  parts: StoredParts,
+  parts: SelectSnapshotDependencies,
   pace: PacingContext,
 ): SelectSnapshot | Promise<SelectSnapshot> {
   const { points } = parts.models;

@@ -10,14 +10,14 @@ import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.t
 import { matchSeriesInSteps } from "./match-series.ts";
 import { callOwningShards } from "../points/point-views.ts";
 import type { ShowContext } from "./statement-context.ts";
-import type { Steps } from "./steps.ts";
+import type { PausableSteps } from "./steps.ts";
 
 /** Returns the ids of the matching series in ascending order. */
 export function* seriesInRange(
   measurement: Measurement,
   condition: Expression | undefined,
   { needsTag = false, ...state }: ShowContext & { readonly needsTag?: boolean },
-): Steps<SeriesIds> {
+): PausableSteps<SeriesIds> {
   const { models, view, now } = state;
   const place = { index: models.index, view, measurement, needsTag };
   const { range, rest } = splitCondition(condition, { now, zone: undefined });

@@ -2,9 +2,9 @@
  * Opens a shard's time-series models, which the write, query and stream services share. Each model
  * rebuilds its memory when the shard rolls back uncommitted writes.
  */
-import { LookupCache } from "./lookup-cache.ts";
+import { SeriesLookupCache } from "./lookup-cache.ts";
 import { Catalog } from "../../../models/series/catalog/catalog.ts";
-import { Definitions, definitionKind } from "../../../models/series/catalog/definitions.ts";
+import { DefinitionStore, definitionKind } from "../../../models/series/catalog/definitions.ts";
 import { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import type { SeriesStorageOptions } from "../../../models/series/points/storage.ts";
@@ -22,7 +22,7 @@ import type { PointStore } from "../points/point-store.ts";
 export interface SeriesModels {
   readonly catalog: Catalog;
   readonly index: SeriesIndex;
-  readonly lookups: LookupCache;
+  readonly lookups: SeriesLookupCache;
   /** This shard's storage. Operations on the points of all shards must use `points` instead. */
   readonly storage: SeriesStorage;
   /**
@@ -32,10 +32,10 @@ export interface SeriesModels {
   readonly points: PointStore;
   readonly own: LocalPointStore;
   readonly spread: ShardedPointStore;
-  readonly continuousQueries: Definitions<StoredContinuousQuery>;
-  readonly subscriptions: Definitions<StoredSubscription>;
-  readonly bindings: Definitions<StoredSeriesBinding>;
-  readonly apiKeys: Definitions<StoredApiKey>;
+  readonly continuousQueries: DefinitionStore<StoredContinuousQuery>;
+  readonly subscriptions: DefinitionStore<StoredSubscription>;
+  readonly bindings: DefinitionStore<StoredSeriesBinding>;
+  readonly apiKeys: DefinitionStore<StoredApiKey>;
 }
 
 /** The options for the models' background work. */
@@ -46,13 +46,13 @@ export function openSeriesModels(shard: Shard, background: SeriesBackgroundOptio
   const { tip } = shard;
   const catalog = new Catalog(tip);
   const index = new SeriesIndex(tip, { runWork: (step) => storage.work(step) });
-  const continuousQueries = new Definitions<StoredContinuousQuery>(
+  const continuousQueries = new DefinitionStore<StoredContinuousQuery>(
     definitionKind.continuousQuery,
     tip,
   );
-  const subscriptions = new Definitions<StoredSubscription>(definitionKind.subscription, tip);
-  const bindings = new Definitions<StoredSeriesBinding>(definitionKind.binding, tip);
-  const apiKeys = new Definitions<StoredApiKey>(definitionKind.apiKey, tip);
+  const subscriptions = new DefinitionStore<StoredSubscription>(definitionKind.subscription, tip);
+  const bindings = new DefinitionStore<StoredSeriesBinding>(definitionKind.binding, tip);
+  const apiKeys = new DefinitionStore<StoredApiKey>(definitionKind.apiKey, tip);
   const definitions = { continuousQueries, subscriptions, bindings, apiKeys };
   for (const each of [catalog, index, ...Object.values(definitions)]) shard.attach(each);
   // Unlike the models above, the storage calls shard.attach() itself.
@@ -63,7 +63,7 @@ export function openSeriesModels(shard: Shard, background: SeriesBackgroundOptio
   return {
     catalog,
     index,
-    lookups: new LookupCache(shard, index),
+    lookups: new SeriesLookupCache(shard, index),
     storage,
     own,
     spread,

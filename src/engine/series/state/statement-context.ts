@@ -8,9 +8,9 @@ import { databaseNotFound, seriesError } from "../../../models/series/catalog/se
 import { toBinaryString } from "../../../models/series/index/series-tags.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { regexTester } from "./match-series.ts";
-import type { PointViews } from "../points/point-views.ts";
+import type { ShardPointViews } from "../points/point-views.ts";
 import type { SeriesModels } from "./series-models.ts";
-import type { Steps } from "./steps.ts";
+import type { PausableSteps } from "./steps.ts";
 
 export interface SeriesStatementContext {
   readonly models: SeriesModels;
@@ -23,13 +23,16 @@ export interface SeriesStatementContext {
 
 export interface ShowContext extends SeriesStatementContext {
   /** Returns snapshots of the points, which are opened by the first call. */
-  readonly views: () => Promise<PointViews>;
+  readonly views: () => Promise<ShardPointViews>;
   /** Pauses the statement until the promise resolves. */
-  readonly wait: <T>(answer: Promise<T>) => Steps<T>;
+  readonly wait: <T>(answer: Promise<T>) => PausableSteps<T>;
 }
 
 /** Returns the database of the ON clause, or else of the request. Throws if it does not exist. */
-export function databaseOf(state: SeriesStatementContext, on: string): SeriesDatabase {
+export function resolveStatementDatabase(
+  state: SeriesStatementContext,
+  on: string,
+): SeriesDatabase {
   const name = on === "" ? state.database : on;
   if (name === "") throw seriesError("INVALID_ARGUMENT", "database name required");
   const database = state.models.catalog.database(name);
@@ -41,7 +44,7 @@ export function databaseOf(state: SeriesStatementContext, on: string): SeriesDat
  * Returns the measurements that match the sources, sorted by name. An empty list of sources matches
  * all.
  */
-export function measurementsOf(
+export function matchingMeasurements(
   state: SeriesStatementContext,
   database: SeriesDatabase,
   sources: readonly MeasurementSource[],

@@ -4,13 +4,13 @@
  */
 import { compareKeys } from "../../../base/key.ts";
 
-export type Steps<T> = Generator<undefined, T, undefined>;
+export type PausableSteps<T> = Generator<undefined, T, undefined>;
 
 /** The number of small items to process between two yields. */
 export const ITEMS_PER_STEP = 256;
 
 /** Runs steps to completion without pausing, and returns their result. */
-export function runStepsToEnd<T>(steps: Steps<T>): T {
+export function runStepsToEnd<T>(steps: PausableSteps<T>): T {
   for (;;) {
     const { done, value } = steps.next();
     if (done === true) return value;
@@ -20,7 +20,7 @@ export function runStepsToEnd<T>(steps: Steps<T>): T {
 /**
  * Returns the strings in UTF-16 order, using a pausable merge sort. The input array is overwritten.
  */
-export function* sortInSteps(texts: string[]): Steps<string[]> {
+export function* sortInSteps(texts: string[]): PausableSteps<string[]> {
   let from = texts;
   for (let start = 0; start < from.length; start += ITEMS_PER_STEP) {
     const run = from.slice(start, start + ITEMS_PER_STEP).toSorted(compareKeys);
@@ -42,7 +42,7 @@ function* mergeRuns(
   from: readonly string[],
   to: string[],
   { start, length }: { readonly start: number; readonly length: number },
-): Steps<void> {
+): PausableSteps<void> {
   const middle = Math.min(start + length, from.length);
   const end = Math.min(start + 2 * length, from.length);
   let left = start;
@@ -61,7 +61,7 @@ function* mergeRuns(
 export class StepAwaiter {
   pending: Promise<void> | undefined;
 
-  *wait<T>(answer: Promise<T>): Steps<T> {
+  *wait<T>(answer: Promise<T>): PausableSteps<T> {
     const given: T[] = [];
     this.pending = answer.then((value) => {
       given.push(value);

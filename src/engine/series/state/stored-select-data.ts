@@ -25,11 +25,11 @@ import type {
 } from "../../../models/series/columns/series-scan.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 import type { CachedSeriesLookups } from "./lookup-cache.ts";
-import { fieldsInSpan, shardGroupsInRange } from "./measurement-fields.ts";
+import { fieldsInTimeRange, shardGroupsInRange } from "./measurement-fields.ts";
 import type { SeriesModels } from "./series-models.ts";
 
 /** The maximum number of series whose tags are cached between queries. */
-export const CACHED_TAGS_MAX = 200_000;
+export const TAG_CACHE_SERIES_MAX = 200_000;
 /**
  * The number of misses that may bypass a full cache before it is cleared. A scan over more series
  * than fit is unlikely to revisit them.
@@ -61,8 +61,8 @@ export class TagCache {
       return known;
     }
     const tags = this.#index.tagsOf(view, measurementId, seriesId) ?? [];
-    if (this.#tags.size >= CACHED_TAGS_MAX) {
-      if (this.#found < CACHED_TAGS_MAX && this.#passed++ < PASSED_MAX) return tags;
+    if (this.#tags.size >= TAG_CACHE_SERIES_MAX) {
+      if (this.#found < TAG_CACHE_SERIES_MAX && this.#passed++ < PASSED_MAX) return tags;
       // Clear everything. Evicting the oldest entries would remove each one just before a repeated
       // scan needs it.
       this.#clear();
@@ -78,7 +78,7 @@ export class TagCache {
   }
 }
 
-export interface StoredSelectParts {
+export interface StoredSelectDependencies {
   readonly models: Pick<SeriesModels, "catalog" | "index">;
   readonly tags: TagCache;
   /** The snapshot of the index, taken at the same moment as `points`. */
@@ -89,11 +89,11 @@ export interface StoredSelectParts {
 }
 
 export class StoredSelectData implements SelectData {
-  readonly #state: StoredSelectParts;
+  readonly #state: StoredSelectDependencies;
   readonly #measurements = new Map<string, MeasurementInfo>();
   readonly #spans = new Map<string, ShardGroupRange>();
 
-  constructor(state: StoredSelectParts) {
+  constructor(state: StoredSelectDependencies) {
     this.#state = state;
   }
 
@@ -186,11 +186,11 @@ class StoredMeasurement implements MeasurementInfo {
   readonly name: string;
   readonly #measurement: Measurement;
   readonly #span: ShardGroupRange;
-  readonly #state: StoredSelectParts;
+  readonly #state: StoredSelectDependencies;
   #fields: readonly FieldInfo[] | undefined;
   #tagKeys: readonly string[] | undefined;
 
-  constructor(state: StoredSelectParts, measurement: Measurement, place: MeasurementScope) {
+  constructor(state: StoredSelectDependencies, measurement: Measurement, place: MeasurementScope) {
     this.policyId = place.policyId;
     this.measurementId = measurement.id;
     this.name = measurement.name;
@@ -200,7 +200,7 @@ class StoredMeasurement implements MeasurementInfo {
   }
 
   get fields(): readonly FieldInfo[] {
-    return (this.#fields ??= fieldsInSpan(this.#measurement, this.#span));
+    return (this.#fields ??= fieldsInTimeRange(this.#measurement, this.#span));
   }
 
   get tagKeys(): readonly string[] {

@@ -14,7 +14,7 @@ import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
 /** An inclusive time range in nanoseconds. */
-export interface UniformTypeSpan {
+export interface UniformTypeTimeRange {
   readonly from: bigint;
   readonly to: bigint;
 }
@@ -32,7 +32,7 @@ interface Seconds {
 export function splitAtTypeChanges(
   batches: readonly WriteBatch[],
   { view, catalog }: { readonly view: ReadView; readonly catalog: Catalog },
-): readonly UniformTypeSpan[] {
+): readonly UniformTypeTimeRange[] {
   const ends = new Set<number>();
   const all = { from: Infinity, to: -Infinity };
   for (const batch of batches) {
@@ -55,8 +55,8 @@ export function splitAtTypeChanges(
 }
 
 /** Restricts a data source to the points in a time range. */
-export function restrictDataToSpan(data: SelectData, span: UniformTypeSpan): SelectData {
-  const clip = ({ from = span.from, to = span.to }: FieldTypeTimeRange): UniformTypeSpan => ({
+export function restrictDataToTimeRange(data: SelectData, span: UniformTypeTimeRange): SelectData {
+  const clip = ({ from = span.from, to = span.to }: FieldTypeTimeRange): UniformTypeTimeRange => ({
     from: from > span.from ? from : span.from,
     to: to < span.to ? to : span.to,
   });

@@ -7,7 +7,7 @@ import type { Statement, StatementOf } from "../../../influxql/ast.ts";
 import { printExpression } from "../../../influxql/print-expression.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import type {
-  Description,
+  UnitAndDescription,
   Field,
   Measurement,
 } from "../../../models/series/catalog/measurement.ts";
@@ -277,7 +277,7 @@ interface Change {
 }
 
 /** Applies a change of the unit and description. An omitted value is kept, and "" removes it. */
-function describedAs(before: Description, change: Change): Description {
+function describedAs(before: UnitAndDescription, change: Change): UnitAndDescription {
   const unit = change.unit ?? before.unit ?? "";
   const description = change.description ?? before.description ?? "";
   return {

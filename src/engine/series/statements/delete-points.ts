@@ -9,10 +9,10 @@ import type { Measurement } from "../../../models/series/catalog/measurement.ts"
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { matchSeries, mentionsTime } from "../state/match-series.ts";
-import { fieldsInSpan, shardGroupsInRange } from "../state/measurement-fields.ts";
+import { fieldsInTimeRange, shardGroupsInRange } from "../state/measurement-fields.ts";
 import type { PolicyTimeRange } from "../state/measurement-fields.ts";
 import type { FieldCondition } from "../points/point-store.ts";
-import { measurementsOf } from "../state/statement-context.ts";
+import { matchingMeasurements } from "../state/statement-context.ts";
 import type { SeriesStatementContext } from "../state/statement-context.ts";
 import { removeEmptySeries } from "./empty-series.ts";
 
@@ -25,7 +25,9 @@ export function isPartialSeriesDelete(
   if (mentionsTime(condition)) return true;
   const database = state.models.catalog.database(state.database);
   if (database === undefined) return false;
-  return measurementsOf(state, database, sources).some((each) => mentionsField(condition, each));
+  return matchingMeasurements(state, database, sources).some((each) =>
+    mentionsField(condition, each),
+  );
 }
 
 export function mentionsField(condition: Expression, measurement: Measurement): boolean {
@@ -42,7 +44,7 @@ export async function deletePoints(
   const database = state.models.catalog.requireDatabase(state.database);
   const { range, rest } = splitCondition(condition, { now: state.now, zone: undefined });
   const { from = TIME_MIN, to = TIME_MAX } = range;
-  for (const measurement of measurementsOf(state, database, sources)) {
+  for (const measurement of matchingMeasurements(state, database, sources)) {
     const seriesIds = candidateSeries(measurement, rest, state);
     for (const { id: policyId } of database.policies) {
       const span = { policyIds: [policyId], from, to };
@@ -76,6 +78,6 @@ function whereOf(
 ): FieldCondition | undefined {
   if (!mentionsField(condition, measurement)) return undefined;
   const tags = { get: (seriesId: number) => models.index.tagsOf(view, measurement.id, seriesId) };
-  const fields = fieldsInSpan(measurement, shardGroupsInRange(view, span));
+  const fields = fieldsInTimeRange(measurement, shardGroupsInRange(view, span));
   return { measurementId: measurement.id, condition, fields, tags };
 }

@@ -16,7 +16,7 @@ import type { SeriesModels } from "../state/series-models.ts";
 import { windowsAsInfluxShards } from "../show/show-server.ts";
 import { removeEmptySeries } from "./empty-series.ts";
 
-export interface DropWindowParts {
+export interface DropWindowDependencies {
   readonly shard: Shard;
   readonly models: SeriesModels;
 }
@@ -29,7 +29,10 @@ export interface WindowToDrop {
 }
 
 /** Drops a window whose points are all sealed into blocks. Resolves when that is durable. */
-export async function dropWindow(window: WindowToDrop, parts: DropWindowParts): Promise<void> {
+export async function dropStorageWindow(
+  window: WindowToDrop,
+  parts: DropWindowDependencies,
+): Promise<void> {
   const { shard, models } = parts;
   const { at } = window;
   const ids = await models.points.seriesIn(at);
@@ -56,19 +59,20 @@ export async function dropWindow(window: WindowToDrop, parts: DropWindowParts): 
 }
 
 /** Executes DROP SHARD, which drops the window that SHOW SHARDS lists under this id. */
-export async function dropShard(id: bigint, parts: DropWindowParts): Promise<void> {
+export async function executeDropShard(id: bigint, parts: DropWindowDependencies): Promise<void> {
   const { models } = parts;
   const shards = windowsAsInfluxShards(models, await models.points.windows());
   const found = shards.find((each) => BigInt(each.id) === id);
   if (found === undefined) return;
   const database = models.catalog.requireDatabase(found.database);
-  // Flush in-memory points to blocks first, because dropWindow() finds series only in blocks.
+  // Flush in-memory points to blocks first, because dropStorageWindow() finds series only in
+  // blocks.
   await models.points.seal();
   const { policyId, startHour } = found;
-  await dropWindow({ at: { policyId, startHour }, database, isDoomed: () => true }, parts);
+  await dropStorageWindow({ at: { policyId, startHour }, database, isDoomed: () => true }, parts);
 }
 
-function shouldStillDrop(window: WindowToDrop, parts: DropWindowParts): boolean {
+function shouldStillDrop(window: WindowToDrop, parts: DropWindowDependencies): boolean {
   const policy = currentPolicyOf(window, parts);
   return policy !== undefined && window.isDoomed(policy);
 }
@@ -76,7 +80,7 @@ function shouldStillDrop(window: WindowToDrop, parts: DropWindowParts): boolean 
 /** Returns the window's current policy, or undefined if the policy was dropped. */
 export function currentPolicyOf(
   { at, database }: WindowToDrop,
-  parts: DropWindowParts,
+  parts: DropWindowDependencies,
 ): RetentionPolicy | undefined {
   const now = parts.models.catalog.database(database.name);
   return now?.id === database.id ? now.policies.find(({ id }) => id === at.policyId) : undefined;

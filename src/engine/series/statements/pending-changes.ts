@@ -26,7 +26,7 @@ import { splitBatch } from "../../../models/series/lines/split-batch.ts";
 /** The number of series that are copied and then dropped together. */
 const SERIES_PER_ROUND = 1024;
 
-export interface MeasurementChangeParts {
+export interface MeasurementChangeDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly models: SeriesModels;
@@ -70,7 +70,7 @@ const running = new WeakMap<Measurement, Promise<void>>();
  */
 export function finishMeasurementChange(
   measurement: Measurement,
-  parts: MeasurementChangeParts,
+  parts: MeasurementChangeDependencies,
 ): Promise<void> {
   return getOrCreate(running, measurement, () => {
     return new ChangeWork(measurement, parts).run().finally(() => running.delete(measurement));
@@ -79,9 +79,9 @@ export function finishMeasurementChange(
 
 class ChangeWork {
   readonly #measurement: Measurement;
-  readonly #parts: MeasurementChangeParts;
+  readonly #parts: MeasurementChangeDependencies;
 
-  constructor(measurement: Measurement, parts: MeasurementChangeParts) {
+  constructor(measurement: Measurement, parts: MeasurementChangeDependencies) {
     this.#measurement = measurement;
     this.#parts = parts;
   }

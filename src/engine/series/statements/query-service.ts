@@ -13,12 +13,12 @@ import type { Statement, StatementOf } from "../../../influxql/ast.ts";
 import { printStatement, redactedQueryText } from "../../../influxql/print-statement.ts";
 import { MemoryScope } from "../../../influxql/memory-account.ts";
 import type { MemoryAccount } from "../../../influxql/memory-account.ts";
-import { databasesOf } from "../access/series-privileges.ts";
+import { databasesAccessedBy } from "../access/series-privileges.ts";
 import type { QueryLimits } from "../../common/settings.ts";
 import { executeDdl, isDdlStatement, waitsForMeasurementChange } from "./define.ts";
 import type { DdlStatement, DdlStatementKind } from "./define.ts";
 import { deletePoints, isPartialSeriesDelete } from "./delete-points.ts";
-import type { AccessStatementParts } from "./user-statements.ts";
+import type { AccessStatementDependencies } from "./user-statements.ts";
 import {
   isAccessStatement,
   executeAccessStatement,
@@ -30,22 +30,22 @@ import { QueryRegistry } from "../results/query-registry.ts";
 import type { RunningQuery } from "../results/query-registry.ts";
 import { QueryScheduler } from "../results/query-scheduler.ts";
 import type { StatementMessage, QueryEvent, ResultSeries } from "../results/query-result.ts";
-import { dropShard } from "./drop-window.ts";
+import { executeDropShard } from "./drop-window.ts";
 import { isSeriesRemoval, executeSeriesRemoval } from "./remove.ts";
 import { mayBreakContinuousQueries } from "./continuous-query-warnings.ts";
 import type { SeriesStatementContext, ShowContext } from "../state/statement-context.ts";
 import { retentionWarnings } from "../show/retention-notes.ts";
 import { executeShow } from "../show/show.ts";
 import type { SeriesTaskStatusSource, StatsModule } from "../show/show-server.ts";
-import type { PointViews } from "../points/point-views.ts";
-import type { Steps } from "../state/steps.ts";
+import type { ShardPointViews } from "../points/point-views.ts";
+import type { PausableSteps } from "../state/steps.ts";
 import { StepAwaiter } from "../state/steps.ts";
 import { finishMeasurementChange } from "./pending-changes.ts";
-import { unlessAborted } from "../points/shard-views.ts";
+import { rejectOnAbort } from "../points/shard-views.ts";
 import { SelectStatementRunner } from "./select-statements.ts";
-import type { SelectStatementParts } from "./select-statements.ts";
-import { statementPace } from "./statement-run.ts";
-import type { QueryRequest, StatementRun } from "./statement-run.ts";
+import type { SelectStatementDependencies } from "./select-statements.ts";
+import { statementPacingContext } from "./statement-run.ts";
+import type { QueryRequest, RunningStatement } from "./statement-run.ts";
 
 /** The estimated memory of one value in a buffered response, both in its row and as text. */
 const BUFFERED_CELL_BYTES = 64;
@@ -53,8 +53,8 @@ const BUFFERED_CELL_BYTES = 64;
 /** How long a SHOW or DROP statement runs before it yields to the event loop. */
 const SLICE_MS = 5;
 
-export interface QueryServiceOptions extends SelectStatementParts {
-  readonly access: AccessStatementParts;
+export interface QueryServiceOptions extends SelectStatementDependencies {
+  readonly access: AccessStatementDependencies;
   /** The memory budget that all queries share. */
   readonly memory: QueryMemory;
   /** These two functions supply the results of SHOW STATS and SHOW DIAGNOSTICS. */
@@ -100,7 +100,7 @@ export class QueryService {
       sender: asker.id,
       user: asker.label,
       client: asker.client,
-      databases: databasesOf(statements, database),
+      databases: databasesAccessedBy(statements, database),
     };
     const started = this.registry.start(info, signal);
     const memory = new MemoryScope(this.#options.memory);
@@ -178,13 +178,13 @@ export class QueryService {
    * Dispatches a statement. This is not itself a generator, because each level of generators costs
    * several promises per chunk.
    */
-  #execute(statement: Statement, run: StatementRun): AsyncIterable<ResultSeries> {
+  #execute(statement: Statement, run: RunningStatement): AsyncIterable<ResultSeries> {
     run.query.signal.throwIfAborted();
     if (statement.kind !== "select") return this.#command(statement, run);
     return this.#selects.select(statement, run);
   }
 
-  async *#command(statement: Statement, run: StatementRun): AsyncGenerator<ResultSeries> {
+  async *#command(statement: Statement, run: RunningStatement): AsyncGenerator<ResultSeries> {
     const { request, query } = run;
     if (statement.kind === "explain") return yield* this.#selects.explain(statement, run);
     if (statement.kind === "kill query") return this.registry.kill(statement.id);
@@ -219,7 +219,7 @@ export class QueryService {
       return await deletePoints(statement, this.#stateOf(request));
     }
     if (statement.kind === "drop shard") {
-      return await dropShard(statement.id, this.#options);
+      return await executeDropShard(statement.id, this.#options);
     }
     if (isSeriesRemoval(statement)) {
       const { signal } = query;
@@ -236,17 +236,20 @@ export class QueryService {
    * Waits for the measurement's pending change. If the query is aborted, the change continues in
    * the background.
    */
-  async #finishChange(statement: DdlStatement, { request, query }: StatementRun): Promise<void> {
+  async #finishChange(
+    statement: DdlStatement,
+    { request, query }: RunningStatement,
+  ): Promise<void> {
     if (statement.kind !== "alter measurement") return;
     const { catalog } = this.#options.models;
     const database = catalog.database(statement.database || request.database);
     const measurement = database && catalog.measurement(database, statement.name);
     if (measurement?.pending === undefined) return;
-    await unlessAborted(finishMeasurementChange(measurement, this.#options), query.signal);
+    await rejectOnAbort(finishMeasurementChange(measurement, this.#options), query.signal);
   }
 
   /** Runs steps to completion, yielding after each time slice. Throws if the query is aborted. */
-  async #inTimeSlices<T>(steps: Steps<T>, { query, pause }: StatementRun): Promise<T> {
+  async #inTimeSlices<T>(steps: PausableSteps<T>, { query, pause }: RunningStatement): Promise<T> {
     const { clock } = this.#options;
     for (let since = clock.monotonic(); ;) {
       const step = steps.next();
@@ -260,17 +263,18 @@ export class QueryService {
 
   async *#show(
     statement: Statement,
-    { request, query, pause }: StatementRun,
+    { request, query, pause }: RunningStatement,
   ): AsyncGenerator<ResultSeries, void, undefined> {
     const { clock, shard, models } = this.#options;
     const snapshot = shard.snapshot();
     const waits = new StepAwaiter();
-    let views: Promise<PointViews> | undefined;
+    let views: Promise<ShardPointViews> | undefined;
     try {
       const state: ShowContext = {
         ...this.#stateOf(request),
         view: snapshot,
-        views: () => (views ??= models.points.views(statementPace({ query, pause }, clock))),
+        views: () =>
+          (views ??= models.points.views(statementPacingContext({ query, pause }, clock))),
         wait: (answer) => waits.wait(answer),
       };
       const steps = executeShow(statement, {

@@ -14,9 +14,9 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { matchSeriesInSteps, mentionsTime } from "../state/match-series.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { measurementsOf } from "../state/statement-context.ts";
+import { matchingMeasurements } from "../state/statement-context.ts";
 import type { SeriesStatementContext } from "../state/statement-context.ts";
-import type { Steps } from "../state/steps.ts";
+import type { PausableSteps } from "../state/steps.ts";
 import { mentionsField } from "./delete-points.ts";
 
 /** The number of series that one operation removes from the index. */
@@ -36,7 +36,7 @@ export interface SeriesRemovalContext {
   /** The signal that aborts the statement. */
   readonly signal: CancelSignal;
   /** Runs steps to completion, yielding to the event loop in between. */
-  readonly run: <T>(steps: Steps<T>) => Promise<T>;
+  readonly run: <T>(steps: PausableSteps<T>) => Promise<T>;
 }
 
 /** Executes a statement, and resolves when it is durable. */
@@ -62,7 +62,7 @@ export async function executeSeriesRemoval(
   }
   // Validate the condition even if there is nothing to remove.
   splitCondition(condition, { now: state.now, zone: undefined });
-  const measurements = measurementsOf(state, database, sources);
+  const measurements = matchingMeasurements(state, database, sources);
   for (const measurement of measurements) refuseFields(condition, measurement);
   for (const measurement of measurements) {
     const ids = await seriesToRemove(condition, measurement, { ...context, models });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import type { QueryFixture } from "../../../../test/support/query-fixture.ts";
 import {
-  RETENTION_CHECK_MS,
+  RETENTION_CHECK_INTERVAL_MS,
   RETENTION_FIRST_CHECK_MS,
   RetentionEnforcer,
 } from "./retention-enforcer.ts";
@@ -48,7 +48,7 @@ test("RetentionEnforcer drops windows that expired, and series without points", 
   // The first window ends within an hour, and is then kept for two more hours.
   await pass(HOUR_MS);
   assert.match(await known(), / 2$/);
-  await pass(HOUR_MS + RETENTION_CHECK_MS);
+  await pass(HOUR_MS + RETENTION_CHECK_INTERVAL_MS);
   assert.doesNotMatch(await known(), /host=a|"n"/);
   assert.match(await known(), /m,host=b.* 1$/);
   assert.match(await ask("SELECT count(v) FROM m"), /,1\]/);
@@ -62,7 +62,7 @@ test("RetentionEnforcer checks soon after it starts and by itself every half hou
   const { clock, write, known, keeper: first, shard, ask, models } = await openKept();
   await write(`m v=1 ${clock.now()}000000`);
   await ask("ALTER RETENTION POLICY short ON db DURATION 6h");
-  await clock.advance(3 * HOUR_MS + RETENTION_CHECK_MS);
+  await clock.advance(3 * HOUR_MS + RETENTION_CHECK_INTERVAL_MS);
   await first.idle();
   assert.match(await known(), / 1$/);
   await first.close();
@@ -74,7 +74,7 @@ test("RetentionEnforcer checks soon after it starts and by itself every half hou
   await shard.flush();
   assert.match(await known(), / 0$/);
   await write(`m v=1 ${clock.now()}000000`);
-  await clock.advance(7 * HOUR_MS + RETENTION_CHECK_MS);
+  await clock.advance(7 * HOUR_MS + RETENTION_CHECK_INTERVAL_MS);
   await keeper.idle();
   assert.match(await known(), / 0$/);
 });

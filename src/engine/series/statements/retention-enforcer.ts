@@ -8,11 +8,11 @@
 import { toCronosError } from "../../../base/errors.ts";
 import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
-import { HOUR_NS_BIG, MS_NS } from "../../../models/series/catalog/series-time.ts";
+import { HOUR_NS_BIG, MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { SerialQueue } from "../../common/serial-queue.ts";
-import { dropWindow, currentPolicyOf } from "./drop-window.ts";
+import { dropStorageWindow, currentPolicyOf } from "./drop-window.ts";
 import type { WindowToDrop } from "./drop-window.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { finishMeasurementChange, measurementsWithPendingChanges } from "./pending-changes.ts";
@@ -21,7 +21,7 @@ import { finishMeasurementChange, measurementsWithPendingChanges } from "./pendi
  * The interval between checks for expired data. After startup or a policy change,
  * `RETENTION_FIRST_CHECK_MS` applies instead.
  */
-export const RETENTION_CHECK_MS = 30 * 60_000;
+export const RETENTION_CHECK_INTERVAL_MS = 30 * 60_000;
 export const RETENTION_FIRST_CHECK_MS = 1000;
 
 export interface RetentionEnforcerOptions {
@@ -70,7 +70,7 @@ export class RetentionEnforcer {
     if (!this.#hasLimits() && measurementsWithPendingChanges(this.#options.models).length === 0)
       return;
     this.#timer = this.#options.clock.after(delayMs, () => {
-      this.#arm(RETENTION_CHECK_MS);
+      this.#arm(RETENTION_CHECK_INTERVAL_MS);
       this.#continueChanges();
       this.check().catch((error: unknown) => {
         if (this.#isClosed) return;
@@ -88,12 +88,13 @@ export class RetentionEnforcer {
 
   async #check(): Promise<void> {
     const expired = await this.#expired();
-    // Flush in-memory points to blocks first, because dropWindow() finds series only in blocks.
+    // Flush in-memory points to blocks first, because dropStorageWindow() finds series only in
+    // blocks.
     if (expired.length > 0) await this.#options.models.points.seal();
     for (const each of expired) {
       if (this.#isClosed) return;
       await this.#recordCutoff(each);
-      await dropWindow(each, this.#options);
+      await dropStorageWindow(each, this.#options);
     }
   }
 
@@ -146,7 +147,7 @@ export class RetentionEnforcer {
 
   #isExpired(policy: RetentionPolicy, startHour: number): boolean {
     const expiry = windowExpiryTime(policy, endOf(policy, startHour));
-    return expiry !== undefined && expiry <= BigInt(this.#options.clock.now()) * MS_NS;
+    return expiry !== undefined && expiry <= BigInt(this.#options.clock.now()) * MILLISECOND_NS;
   }
 }
 

@@ -13,7 +13,7 @@ import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { QueryLimits } from "../../common/settings.ts";
 import type { DdlStatement } from "./define.ts";
-import { explainLines } from "../show/explain.ts";
+import { explainSelect } from "../show/explain.ts";
 import { writeSelectInto, selectIntoResult } from "../results/into.ts";
 import type { WriteLines } from "../results/into.ts";
 import { ReadCounters } from "../results/read-counters.ts";
@@ -24,15 +24,15 @@ import type { SeriesModels } from "../state/series-models.ts";
 import { openSelectSnapshot, openLocalSelectData } from "../state/select-snapshot.ts";
 import { TagCache } from "../state/stored-select-data.ts";
 import type { StoredSelectData } from "../state/stored-select-data.ts";
-import { statementPace } from "./statement-run.ts";
-import type { QueryRequest, StatementRun } from "./statement-run.ts";
+import { statementPacingContext } from "./statement-run.ts";
+import type { QueryRequest, RunningStatement } from "./statement-run.ts";
 
 export type SelectExecutor = (
   statement: SelectStatement,
   context: SelectContext,
 ) => AsyncIterable<SeriesChunk>;
 
-export interface SelectStatementParts {
+export interface SelectStatementDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly random: Random;
@@ -43,11 +43,11 @@ export interface SelectStatementParts {
 }
 
 export class SelectStatementRunner {
-  readonly #options: SelectStatementParts;
+  readonly #options: SelectStatementDependencies;
   readonly #tags: TagCache;
   #limits: QueryLimits;
 
-  constructor(options: SelectStatementParts) {
+  constructor(options: SelectStatementDependencies) {
     this.#options = options;
     this.#limits = options.limits;
     this.#tags = new TagCache(options.models.index);
@@ -57,7 +57,7 @@ export class SelectStatementRunner {
     this.#limits = limits;
   }
 
-  select(statement: SelectStatement, run: StatementRun): AsyncIterable<ResultSeries> {
+  select(statement: SelectStatement, run: RunningStatement): AsyncIterable<ResultSeries> {
     if (statement.into !== undefined) return this.#selectInto(statement, run);
     return this.#chunks(statement, run, { rowsMax: this.#limits.rowsMax });
   }
@@ -68,7 +68,7 @@ export class SelectStatementRunner {
    */
   async *explain(
     { select, isAnalyze }: Extract<Statement, { kind: "explain" }>,
-    run: StatementRun,
+    run: RunningStatement,
   ): AsyncGenerator<ResultSeries, void, undefined> {
     if (!isAnalyze) {
       const lines = await this.#plan(select, run);
@@ -115,7 +115,7 @@ export class SelectStatementRunner {
    * Warns about unknown names in continuous queries. They are not errors, because their data may be
    * written later.
    */
-  addDefinitionWarnings(statement: DdlStatement, run: StatementRun): void {
+  addDefinitionWarnings(statement: DdlStatement, run: RunningStatement): void {
     const { shard, models } = this.#options;
     const data = openLocalSelectData({ shard, models, tags: this.#tags });
     try {
@@ -129,7 +129,7 @@ export class SelectStatementRunner {
 
   async *#selectInto(
     statement: SelectStatement,
-    run: StatementRun,
+    run: RunningStatement,
   ): AsyncGenerator<ResultSeries, void, undefined> {
     const into = must(statement.into);
     const database = into.database === "" ? run.request.database : into.database;
@@ -144,13 +144,13 @@ export class SelectStatementRunner {
   /** Yields the result of a SELECT. Fails after more than `rowsMax` rows, unless that is 0. */
   async *#chunks(
     statement: SelectStatement,
-    run: StatementRun,
+    run: RunningStatement,
     { counters, rowsMax = 0 }: { readonly counters?: ReadCounters; readonly rowsMax?: number } = {},
   ): AsyncGenerator<SeriesChunk, void, undefined> {
     const { shard, models } = this.#options;
     const opening = openSelectSnapshot(
       { shard, models, tags: this.#tags },
-      statementPace(run, this.#options.clock),
+      statementPacingContext(run, this.#options.clock),
     );
     const { data, shards, release } = opening instanceof Promise ? await opening : opening;
     try {
@@ -173,9 +173,9 @@ export class SelectStatementRunner {
     }
   }
 
-  async #plan(select: SelectStatement, run: StatementRun): Promise<readonly string[]> {
+  async #plan(select: SelectStatement, run: RunningStatement): Promise<readonly string[]> {
     const { shard, models } = this.#options;
-    const views = await models.points.views(statementPace(run, this.#options.clock));
+    const views = await models.points.views(statementPacingContext(run, this.#options.clock));
     let data: StoredSelectData | undefined;
     try {
       data = openLocalSelectData({ shard, models, tags: this.#tags });
@@ -183,14 +183,18 @@ export class SelectStatementRunner {
       const windowHours = (policyId: number): number =>
         must(policies.find(({ id }) => id === policyId)).windowHours;
       const context = this.#contextOf(run, data);
-      return await explainLines(select, { select: context, views, windowHours });
+      return await explainSelect(select, { select: context, views, windowHours });
     } finally {
       data?.release();
       views.release();
     }
   }
 
-  #contextOf(run: StatementRun, data: SelectData, shards?: SelectContext["shards"]): SelectContext {
+  #contextOf(
+    run: RunningStatement,
+    data: SelectData,
+    shards?: SelectContext["shards"],
+  ): SelectContext {
     const { request, memory, messages } = run;
     const { clock, random } = this.#options;
     return {

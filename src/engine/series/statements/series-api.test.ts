@@ -4,22 +4,22 @@ import type { TestContext } from "node:test";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { open } from "../../open/open.ts";
-import { linesOfPoints } from "../results/point-lines.ts";
+import { pointsToLineProtocol } from "../results/point-lines.ts";
 
-test("linesOfPoints escapes names and values", () => {
+test("pointsToLineProtocol escapes names and values", () => {
   const points = [
     { measurement: "a b,c=d", tags: { "k,=": "v w", none: "" }, fields: { 'f "': 'x"\\y' } },
     { measurement: "m", fields: { i: 7n, b: true, f: 1e21 }, time: 1.5 },
     { measurement: "m", fields: { i: -1 }, time: -5n },
   ];
-  assert.deepEqual(linesOfPoints(points).split("\n"), [
+  assert.deepEqual(pointsToLineProtocol(points).split("\n"), [
     'a\\ b\\,c=d,k\\,\\==v\\ w f\\ \\"="x\\"\\\\y"',
     "m i=7i,b=true,f=1e+21 1500000",
     "m i=-1 -5",
   ]);
 });
 
-test("linesOfPoints rejects points that line protocol cannot represent", () => {
+test("pointsToLineProtocol rejects points that line protocol cannot represent", () => {
   const refused = [
     { measurement: "", fields: { f: 1 } },
     { measurement: "m", fields: {} },
@@ -30,7 +30,7 @@ test("linesOfPoints rejects points that line protocol cannot represent", () => {
     { measurement: "m", fields: { f: 1 }, time: Number.NaN },
   ];
   for (const point of refused) {
-    assert.throws(() => linesOfPoints([point]), hasCode("INVALID_ARGUMENT"));
+    assert.throws(() => pointsToLineProtocol([point]), hasCode("INVALID_ARGUMENT"));
   }
 });
 

@@ -10,9 +10,13 @@ import type { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ApiKeyInfo, NewApiKey } from "../access/series-keys.ts";
 import type { Point } from "../results/point-lines.ts";
-import { encodedPoints, linesOfPoints } from "../results/point-lines.ts";
+import { encodeLineProtocol, pointsToLineProtocol } from "../results/point-lines.ts";
 import type { QueryEvent, ResultSeries } from "../results/query-result.ts";
-import { RowReader, collectResultSeries, streamResultRows } from "../results/series-rows.ts";
+import {
+  RowObjectConverter,
+  collectResultSeries,
+  streamResultRows,
+} from "../results/series-rows.ts";
 import type { SeriesResult, SeriesRow, SeriesTimes } from "../results/series-rows.ts";
 import type { StreamRequest } from "../standing/series-streams.ts";
 import type { SeriesWriteService, LineWriteRequest } from "../results/write-service.ts";
@@ -172,7 +176,7 @@ export interface SeriesSource {
   ): Promise<AsyncIterableIterator<SeriesSourceStreamItem, undefined>>;
 }
 
-export function seriesApi(source: SeriesSource, database: string): SeriesApi {
+export function createSeriesApi(source: SeriesSource, database: string): SeriesApi {
   const asked = (
     text: string,
     { params = {}, policy = "" }: SeriesQueryOptions,
@@ -189,7 +193,7 @@ export function seriesApi(source: SeriesSource, database: string): SeriesApi {
       const isGiven = isBytes(input) || typeof input === "string";
       const request = isGiven
         ? lineWriteRequestOf(database, input, options)
-        : encodedPoints(input).then((lines) => {
+        : encodeLineProtocol(input).then((lines) => {
             return lineWriteRequestOf(database, lines, { ...options, precision: "n" });
           });
       throwIfPointsRejected(await source.write(request));
@@ -246,7 +250,7 @@ function streamedRows<Row>(
   items: AsyncIterableIterator<SeriesSourceStreamItem, undefined>,
   times: SeriesTimes | undefined,
 ): AsyncIterableIterator<StreamedRows<Row>, undefined> {
-  const reader = new RowReader<Row>(times);
+  const reader = new RowObjectConverter<Row>(times);
   const iterator: AsyncIterableIterator<StreamedRows<Row>, undefined> = {
     next: async () => {
       const { done, value } = await items.next();
@@ -269,7 +273,7 @@ function streamedRows<Row>(
   return iterator;
 }
 
-export function seriesScope(
+export function createSeriesScope(
   tx: Transaction,
   service: SeriesWriteService,
   database: string,
@@ -289,7 +293,7 @@ export function lineWriteRequestOf(
 ): LineWriteRequest {
   if (isBytes(input)) return { database, ...options, lines: input };
   if (typeof input === "string") return { database, ...options, lines: Buffer.from(input) };
-  return { database, ...options, precision: "n", lines: Buffer.from(linesOfPoints(input)) };
+  return { database, ...options, precision: "n", lines: Buffer.from(pointsToLineProtocol(input)) };
 }
 
 export function throwIfPointsRejected({

@@ -30,7 +30,7 @@ export interface QueryRequest {
   readonly asker?: QueryCaller;
 }
 
-export interface StatementRun {
+export interface RunningStatement {
   readonly request: QueryRequest;
   readonly query: RunningQuery;
   readonly memory: MemoryAccount;
@@ -44,8 +44,8 @@ export interface StatementRun {
  * Returns the hooks through which long work yields to the event loop and notices that its query was
  * aborted.
  */
-export function statementPace(
-  { query, pause }: Pick<StatementRun, "query" | "pause">,
+export function statementPacingContext(
+  { query, pause }: Pick<RunningStatement, "query" | "pause">,
   clock: Clock,
 ): PacingContext {
   return { signal: query.signal, pause, clock: () => clock.monotonic() };

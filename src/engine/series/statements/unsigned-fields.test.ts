@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
-import { linesOfPoints } from "../results/point-lines.ts";
+import { pointsToLineProtocol } from "../results/point-lines.ts";
 
 const MAX = 2n ** 64n - 1n;
 const HALF = 2n ** 63n;
@@ -50,9 +50,9 @@ test("values outside of the range, and other types, are refused", async () => {
   }
 });
 
-test("linesOfPoints() writes { unsigned }", () => {
+test("pointsToLineProtocol() writes { unsigned }", () => {
   const line = (unsigned: number | bigint): string => {
-    return linesOfPoints([{ measurement: "m", fields: { u: { unsigned } } }]);
+    return pointsToLineProtocol([{ measurement: "m", fields: { u: { unsigned } } }]);
   };
   assert.deepEqual([line(17), line(MAX)], ["m u=17u", `m u=${MAX}u`]);
   for (const value of [-1, 1.5, MAX + 1n]) assert.throws(() => line(value), /Invalid field u/);

@@ -34,7 +34,7 @@ export function isAccessStatement(statement: Statement): statement is AccessStat
   return managingKinds.has(statement.kind);
 }
 
-export interface AccessStatementParts {
+export interface AccessStatementDependencies {
   readonly users: SeriesUsers;
   readonly keys: SeriesApiKeys;
   /** The audit log. If omitted, changes are not audited. */
@@ -56,7 +56,7 @@ const operations: Partial<Readonly<Record<AccessStatement["kind"], string>>> = {
 /** Records a change and its author in the audit log. printStatement() redacts passwords. */
 export async function auditAccessStatement(
   statement: AccessStatement,
-  { changes }: AccessStatementParts,
+  { changes }: AccessStatementDependencies,
   asker: QueryCaller | undefined,
 ): Promise<void> {
   const operation = operations[statement.kind];
@@ -71,7 +71,7 @@ export async function auditAccessStatement(
  */
 export async function executeAccessStatement(
   statement: AccessStatement,
-  { users, keys, database }: AccessStatementParts & { readonly database: string },
+  { users, keys, database }: AccessStatementDependencies & { readonly database: string },
 ): Promise<ResultSeries | undefined> {
   switch (statement.kind) {
     case "create user":
@@ -114,7 +114,7 @@ async function createKey(
 
 function showAccess(
   statement: StatementOf<"show users" | "show grants" | "show api keys">,
-  { users, keys, database }: AccessStatementParts & { readonly database: string },
+  { users, keys, database }: AccessStatementDependencies & { readonly database: string },
 ): ResultSeries {
   switch (statement.kind) {
     case "show users":

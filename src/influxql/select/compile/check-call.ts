@@ -5,10 +5,10 @@ import { functionTraitsOf, functionNames } from "../../functions/function-traits
 import { isIndicator } from "../../functions/technical-analysis.ts";
 import { printExpression } from "../../print-expression.ts";
 import { QueryError } from "./query-error.ts";
-import { goTypeOf } from "./time-condition.ts";
+import { goTypeNameOf } from "./time-condition.ts";
 
 /** The information that is collected about a statement's columns while they are checked. */
-export interface CallState {
+export interface CallCheckState {
   /** All calls, except nested calls and math functions. */
   calls: Call[];
   isOnlySelectors: boolean;
@@ -23,7 +23,7 @@ export interface CallState {
 }
 
 /** Validates a call other than a math function, and records it in `state`. */
-export function checkCall(call: Call, state: CallState, allowsWildcard: boolean): void {
+export function checkCall(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   state.calls.push(call);
   const { name } = call;
   const checker = Object.hasOwn(checkers, name) ? checkers[name] : undefined;
@@ -32,7 +32,7 @@ export function checkCall(call: Call, state: CallState, allowsWildcard: boolean)
   else checkSimple(call, state, allowsWildcard);
 }
 
-type Checker = (call: Call, state: CallState, allowsWildcard: boolean) => void;
+type Checker = (call: Call, state: CallCheckState, allowsWildcard: boolean) => void;
 
 const checkers: Readonly<Record<string, Checker>> = {
   percentile: checkPercentile,
@@ -73,7 +73,7 @@ function expectCounts(call: Call, least: number, most: number): void {
 }
 
 /** Checks that the first argument is a field, a wildcard or a regex. */
-function checkSymbol(call: Call, state: CallState, allowsWildcard: boolean): void {
+function checkSymbol(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   const symbol = call.args[0];
   switch (symbol?.kind) {
     case "reference":
@@ -91,7 +91,7 @@ function checkSymbol(call: Call, state: CallState, allowsWildcard: boolean): voi
   }
 }
 
-function checkSimple(call: Call, state: CallState, allowsWildcard: boolean): void {
+function checkSimple(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   if (!functionNames.includes(call.name)) fail(`undefined function ${call.name}()`);
   if (functionTraitsOf(call).kind !== "selector") state.isOnlySelectors = false;
   expectCount(call, 1);
@@ -103,7 +103,7 @@ function checkSimple(call: Call, state: CallState, allowsWildcard: boolean): voi
   checkSymbol(call, state, allowsWildcard);
 }
 
-function checkDistinct(call: Call, state: CallState, isNested: boolean): void {
+function checkDistinct(call: Call, state: CallCheckState, isNested: boolean): void {
   if (call.args.length === 0) fail("distinct function requires at least one argument");
   if (call.args.length !== 1) fail("distinct function can only have one argument");
   if (call.args[0]?.kind !== "reference") fail("expected field argument in distinct()");
@@ -111,14 +111,14 @@ function checkDistinct(call: Call, state: CallState, isNested: boolean): void {
   state.isOnlySelectors = false;
 }
 
-function checkPercentile(call: Call, state: CallState, allowsWildcard: boolean): void {
+function checkPercentile(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   expectCount(call, 2);
   const kind = call.args[1]?.kind;
   if (kind !== "integer" && kind !== "number") fail("expected float argument in percentile()");
   checkSymbol(call, state, allowsWildcard);
 }
 
-function checkSample(call: Call, state: CallState, allowsWildcard: boolean): void {
+function checkSample(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   expectCount(call, 2);
   const size = call.args[1];
   if (size?.kind !== "integer") fail("expected integer argument in sample()");
@@ -126,7 +126,7 @@ function checkSample(call: Call, state: CallState, allowsWildcard: boolean): voi
   checkSymbol(call, state, allowsWildcard);
 }
 
-function checkTop(call: Call, state: CallState): void {
+function checkTop(call: Call, state: CallCheckState): void {
   const { name, args } = call;
   if (state.topOrBottom !== "") {
     fail(`selector function ${state.topOrBottom}() cannot be combined with other functions`);
@@ -159,7 +159,7 @@ function textOf(expression: Expression | undefined): string {
 }
 
 /** Checks a transformation's argument: a field, or a nested call if there is a GROUP BY time. */
-function checkStream(call: Call, state: CallState, allowsWildcard: boolean): void {
+function checkStream(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   state.isOnlySelectors = false;
   const arg = call.args[0];
   if (arg?.kind === "call") {
@@ -173,41 +173,41 @@ function checkStream(call: Call, state: CallState, allowsWildcard: boolean): voi
   checkSymbol(call, state, allowsWildcard);
 }
 
-function checkNested(call: Call, state: CallState, allowsWildcard: boolean): void {
+function checkNested(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   if (call.name === "histogram") fail("histogram() cannot be used inside another function");
   if (call.name === "distinct") checkDistinct(call, state, true);
   else checkCall(call, { ...state, calls: [] }, allowsWildcard);
 }
 
-function checkDerivative(call: Call, state: CallState, allowsWildcard: boolean): void {
+function checkDerivative(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   expectCounts(call, 1, 2);
   const unit = call.args[1];
   if (unit !== undefined) {
     if (unit.kind !== "duration") {
-      fail(`second argument to ${call.name} must be a duration, got ${goTypeOf(unit)}`);
+      fail(`second argument to ${call.name} must be a duration, got ${goTypeNameOf(unit)}`);
     }
     if (unit.ns <= 0n) fail(`duration argument must be positive, got ${formatDuration(unit.ns)}`);
   }
   checkStream(call, state, allowsWildcard);
 }
 
-function checkDifference(call: Call, state: CallState, allowsWildcard: boolean): void {
+function checkDifference(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   expectCount(call, 1);
   checkStream(call, state, allowsWildcard);
 }
 
-function checkMovingAverage(call: Call, state: CallState, allowsWildcard: boolean): void {
+function checkMovingAverage(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   expectCount(call, 2);
   const size = call.args[1];
   if (size?.kind !== "integer") {
-    const got = size === undefined ? "nothing" : goTypeOf(size);
+    const got = size === undefined ? "nothing" : goTypeNameOf(size);
     fail(`second argument for moving_average must be an integer, got ${got}`);
   }
   if (size.value <= 1n) fail(`moving_average window must be greater than 1, got ${size.value}`);
   checkStream(call, state, allowsWildcard);
 }
 
-function checkIndicator(call: Call, state: CallState, allowsWildcard: boolean): void {
+function checkIndicator(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   const { name, args } = call;
   const hasWarmUp = !name.startsWith("kaufmans");
   expectCounts(call, 2, hasWarmUp ? 4 : 3);
@@ -233,7 +233,7 @@ function checkIndicator(call: Call, state: CallState, allowsWildcard: boolean): 
   checkStream(call, state, allowsWildcard);
 }
 
-function checkIntegral(call: Call, state: CallState, allowsWildcard: boolean): void {
+function checkIntegral(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   expectCounts(call, 1, 2);
   const unit = call.args[1];
   if (unit !== undefined) {
@@ -244,7 +244,7 @@ function checkIntegral(call: Call, state: CallState, allowsWildcard: boolean): v
   checkSymbol(call, state, allowsWildcard);
 }
 
-function checkHoltWinters(call: Call, state: CallState, allowsWildcard: boolean): void {
+function checkHoltWinters(call: Call, state: CallCheckState, allowsWildcard: boolean): void {
   const { name } = call;
   expectCount(call, 3);
   const [inner, count, season] = call.args;
@@ -259,7 +259,7 @@ function checkHoltWinters(call: Call, state: CallState, allowsWildcard: boolean)
 }
 
 /** Checks the arguments of histogram(field, step [, start [, stop]]). */
-function checkHistogram(call: Call, state: CallState): void {
+function checkHistogram(call: Call, state: CallCheckState): void {
   expectCounts(call, 2, 4);
   for (const [i, arg] of call.args.slice(1).entries()) {
     if (arg.kind !== "integer" && arg.kind !== "number") {

@@ -3,7 +3,7 @@ import type { Expression, Field } from "../../ast.ts";
 import { childExpressions } from "../../walk.ts";
 
 /** Returns the name of a selected column: its alias, or a name derived from its expression. */
-export function fieldName(field: Field): string {
+export function selectedColumnName(field: Field): string {
   return field.alias === "" ? expressionName(field.expression) : field.alias;
 }
 
@@ -35,7 +35,7 @@ export function columnNames(fields: readonly Field[]): string[] {
   for (const { alias } of fields) if (alias !== "") used.set(alias, 1);
   return fields.map((field) => {
     if (field.alias !== "") return field.alias;
-    const name = fieldName(field);
+    const name = selectedColumnName(field);
     const free = freeName(name, used);
     used.set(free, (used.get(free) ?? 0) + 1);
     return free;

@@ -5,14 +5,17 @@ import type { Call, Expression, SelectStatement } from "../../ast.ts";
 import { QueryError } from "./query-error.ts";
 import { reduceConstants } from "./reduce.ts";
 import { parseTime } from "./time-condition.ts";
-import type { TimeInterval } from "./windows.ts";
+import type { GroupByInterval } from "./windows.ts";
 
 /** The weekdays by their offset from 1970-01-01, which was a Thursday. */
 const weekdays = ["thursday", "friday", "saturday", "sunday", "monday", "tuesday", "wednesday"];
 
 /** Returns the interval of GROUP BY time(), or undefined if there is none. */
-export function compileInterval(statement: SelectStatement, now: bigint): TimeInterval | undefined {
-  let interval: TimeInterval | undefined;
+export function compileInterval(
+  statement: SelectStatement,
+  now: bigint,
+): GroupByInterval | undefined {
+  let interval: GroupByInterval | undefined;
   for (const dimension of statement.dimensions) {
     const expression = reduceConstants(dimension);
     switch (expression.kind) {
@@ -35,7 +38,11 @@ export function compileInterval(statement: SelectStatement, now: bigint): TimeIn
   return interval;
 }
 
-function intervalOf(call: Call, statement: SelectStatement, now: bigint): TimeInterval | undefined {
+function intervalOf(
+  call: Call,
+  statement: SelectStatement,
+  now: bigint,
+): GroupByInterval | undefined {
   if (call.name !== "time") throw new QueryError("only time() calls allowed in dimensions");
   const [length, offset] = call.args;
   if (length === undefined || call.args.length > 2) {

@@ -9,13 +9,13 @@ import { isMathFunction, mathArity } from "../../functions/math.ts";
 import { printExpression } from "../../print-expression.ts";
 import type { SelectContext } from "../../result.ts";
 import { checkCall } from "./check-call.ts";
-import type { CallState } from "./check-call.ts";
+import type { CallCheckState } from "./check-call.ts";
 import { compileInterval } from "./compile-interval.ts";
 import { QueryError } from "./query-error.ts";
 import { reduceConstants } from "./reduce.ts";
 import type { TimeRange } from "./time-condition.ts";
 import { intersectRanges, splitCondition } from "./time-condition.ts";
-import type { TimeInterval } from "./windows.ts";
+import type { GroupByInterval } from "./windows.ts";
 
 export interface CompiledSelect {
   readonly statement: SelectStatement;
@@ -26,7 +26,7 @@ export interface CompiledSelect {
   readonly range: TimeRange;
   /** The outermost query's time range, which determines field types as in InfluxDB 1.x. */
   readonly typeRange: TimeRange;
-  readonly interval: TimeInterval | undefined;
+  readonly interval: GroupByInterval | undefined;
   readonly isAscending: boolean;
   /** Whether the query calls no functions other than scalar math functions. */
   readonly isRaw: boolean;
@@ -164,7 +164,7 @@ interface FieldSettings {
   readonly isInherited: boolean;
 }
 
-interface FieldState extends CallState {
+interface FieldState extends CallCheckState {
   hasPlainColumns: boolean;
 }
 

@@ -8,7 +8,7 @@ import type { BinaryOperator, Expression } from "../../ast.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { unreachable } from "../../../base/assert.ts";
 import { QueryError } from "./query-error.ts";
-import { localTimeToUtc, zoneOffset } from "./zone-time.ts";
+import { localTimeToUtc, zoneOffsetLookupFor } from "./zone-time.ts";
 
 /** An inclusive time range. An undefined end is unbounded. */
 export interface TimeRange {
@@ -22,7 +22,7 @@ export interface SplitCondition {
   readonly rest: Expression | undefined;
 }
 
-export interface TimeSettings {
+export interface TimeConditionContext {
   readonly now: bigint;
   /** The zone for time literals that do not specify one, or undefined for UTC. */
   readonly zone: string | undefined;
@@ -38,7 +38,7 @@ export function intersectRanges(a: TimeRange, b: TimeRange): TimeRange {
 
 export function splitCondition(
   condition: Expression | undefined,
-  settings: TimeSettings,
+  settings: TimeConditionContext,
 ): SplitCondition {
   if (condition === undefined) return { range: unbounded, rest: undefined };
   switch (condition.kind) {
@@ -69,7 +69,7 @@ export function splitCondition(
 
 function splitBinary(
   condition: Extract<Expression, { kind: "binary" }>,
-  settings: TimeSettings,
+  settings: TimeConditionContext,
 ): SplitCondition {
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
@@ -88,7 +88,7 @@ function splitBinary(
 }
 
 /** Replaces now() with a time literal. Comparing a field with a time is always false. */
-function withNow(expression: Expression, settings: TimeSettings): Expression {
+function withNow(expression: Expression, settings: TimeConditionContext): Expression {
   switch (expression.kind) {
     case "call":
       return expression.name === "now" && expression.args.length === 0
@@ -118,12 +118,16 @@ function isTime(expression: Expression): boolean {
   return expression.kind === "reference" && expression.name.toLowerCase() === "time";
 }
 
-function boundOf(operator: BinaryOperator, operand: Expression, settings: TimeSettings): TimeRange {
+function boundOf(
+  operator: BinaryOperator,
+  operand: Expression,
+  settings: TimeConditionContext,
+): TimeRange {
   const value = evaluateTime(operand, settings);
   if (value === undefined) {
     const isDate = operand.kind === "string" && looksLikeTime(operand.value);
     if (isDate) throw new QueryError("invalid timestamp string");
-    throw new QueryError(`invalid operation: time and ${goTypeOf(operand)} are not compatible`);
+    throw new QueryError(`invalid operation: time and ${goTypeNameOf(operand)} are not compatible`);
   }
   // Reject timestamps at or below TIME_MIN, which is reserved for "no bound". Plain numbers outside
   // the range are clamped instead.
@@ -158,7 +162,10 @@ interface TimeValue {
   readonly isSpan: boolean;
 }
 
-function evaluateTime(expression: Expression, settings: TimeSettings): TimeValue | undefined {
+function evaluateTime(
+  expression: Expression,
+  settings: TimeConditionContext,
+): TimeValue | undefined {
   switch (expression.kind) {
     case "parens":
       return evaluateTime(expression.inner, settings);
@@ -229,7 +236,7 @@ export function parseTime(text: string, zone: string | undefined): bigint | unde
   const nanos = fraction === undefined ? 0n : BigInt(fraction.padEnd(9, "0"));
   const local = seconds * 1_000_000_000n + nanos;
   if (offset !== undefined) return local - offsetNs(offset);
-  return zone === undefined ? local : localTimeToUtc(local, zoneOffset(zone));
+  return zone === undefined ? local : localTimeToUtc(local, zoneOffsetLookupFor(zone));
 }
 
 function offsetNs(offset: string): bigint {
@@ -260,7 +267,7 @@ function describe(expression: Expression): string {
 }
 
 /** Returns the Go type name that InfluxDB 1.x prints for an expression in error messages. */
-export function goTypeOf(expression: Expression): string {
+export function goTypeNameOf(expression: Expression): string {
   switch (expression.kind) {
     case "integer":
       return "*influxql.IntegerLiteral";

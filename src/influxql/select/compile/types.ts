@@ -11,7 +11,7 @@ import { isIntegerType } from "../../column-type.ts";
 export type TypeOfReference = (reference: Reference) => ColumnType;
 
 /** Returns the type that a reference is cast to, or undefined if it has no such cast. */
-export function castType(reference: Reference): ColumnType | undefined {
+export function castTargetType(reference: Reference): ColumnType | undefined {
   switch (reference.cast) {
     case "float":
     case "integer":

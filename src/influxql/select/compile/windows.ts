@@ -5,10 +5,10 @@
  */
 import { floorDivide, floorRemainder } from "../../../base/bigints.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
-import type { ZoneOffset } from "./zone-time.ts";
-import { localTimeToUtc, monthOf, monthStart, zoneOffset } from "./zone-time.ts";
+import type { ZoneOffsetLookup } from "./zone-time.ts";
+import { localTimeToUtc, monthOf, monthStart, zoneOffsetLookupFor } from "./zone-time.ts";
 
-export interface TimeInterval {
+export interface GroupByInterval {
   /** The window length in nanoseconds. It is 0 for calendar months or without GROUP BY time. */
   readonly ns: bigint;
   readonly months: number;
@@ -30,17 +30,17 @@ const LONGEST_MONTH_NS = 2_678_400_000_000_000n;
 const MEAN_MONTH_NS = 2_629_746_000_000_000n;
 
 /** Returns whether all windows have the same length, which excludes time zones and months. */
-export function hasUniformWindows(interval: TimeInterval): boolean {
+export function hasUniformWindows(interval: GroupByInterval): boolean {
   return interval.months === 0 && interval.zone === undefined;
 }
 
 /** Returns the nominal length of a window, counting each month as 31 days. */
-export function maxWindowLengthNs({ months, ns }: TimeInterval): bigint {
+export function maxWindowLengthNs({ months, ns }: GroupByInterval): bigint {
   return months > 0 ? BigInt(months) * LONGEST_MONTH_NS : ns;
 }
 
 /** Returns the distance, in windows, between the windows that start at `from` and at `to`. */
-export function windowsBetween(interval: TimeInterval, from: bigint, to: bigint): number {
+export function windowsBetween(interval: GroupByInterval, from: bigint, to: bigint): number {
   if (hasUniformWindows(interval)) return Number((to - from) / interval.ns);
   // Rounding works because month and zoned windows deviate from an even grid by under half a
   // window.
@@ -49,8 +49,8 @@ export function windowsBetween(interval: TimeInterval, from: bigint, to: bigint)
 }
 
 /** Returns the window that contains `time`. The interval must not be empty. */
-export function windowOf(interval: TimeInterval, time: bigint): TimeWindow {
-  const zone = interval.zone === undefined ? undefined : zoneOffset(interval.zone);
+export function windowOf(interval: GroupByInterval, time: bigint): TimeWindow {
+  const zone = interval.zone === undefined ? undefined : zoneOffsetLookupFor(interval.zone);
   if (interval.months > 0) return monthWindow(interval, time, zone);
   if (zone === undefined) {
     const into = floorRemainder(time - interval.offsetNs, interval.ns);
@@ -67,7 +67,7 @@ export function windowOf(interval: TimeInterval, time: bigint): TimeWindow {
  * Returns a window aligned to local time. A clock change inside the window moves its boundary,
  * unless the change is at least as long as the window.
  */
-function zonedWindow(interval: TimeInterval, time: bigint, zone: ZoneOffset): TimeWindow {
+function zonedWindow(interval: GroupByInterval, time: bigint, zone: ZoneOffsetLookup): TimeWindow {
   const { ns, offsetNs: shift } = interval;
   if (shift !== 0n && ns > CHANGE_NS_MAX) return shiftedWindow({ ns, shift }, time, zone);
   const offset = zone(time);
@@ -90,7 +90,7 @@ function zonedWindow(interval: TimeInterval, time: bigint, zone: ZoneOffset): Ti
 function shiftedWindow(
   { ns, shift }: { readonly ns: bigint; readonly shift: bigint },
   time: bigint,
-  zone: ZoneOffset,
+  zone: ZoneOffsetLookup,
 ): TimeWindow {
   const local = time + zone(time);
   const start = local - floorRemainder(local - shift, ns);
@@ -98,9 +98,9 @@ function shiftedWindow(
 }
 
 function monthWindow(
-  interval: TimeInterval,
+  interval: GroupByInterval,
   time: bigint,
-  zone: ZoneOffset | undefined,
+  zone: ZoneOffsetLookup | undefined,
 ): TimeWindow {
   const at = time - interval.offsetNs;
   const local = at + (zone?.(at) ?? 0n);
@@ -112,7 +112,7 @@ function monthWindow(
 }
 
 /** Returns the number of windows that cover an inclusive time range. */
-export function windowCount(interval: TimeInterval, from: bigint, to: bigint): number {
+export function windowCount(interval: GroupByInterval, from: bigint, to: bigint): number {
   if (to < from) return 0;
   const length = interval.months > 0 ? BigInt(interval.months) * MEAN_MONTH_NS : interval.ns;
   const first = floorDivide(from - interval.offsetNs, length);

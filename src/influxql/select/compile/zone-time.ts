@@ -3,25 +3,25 @@ import { must } from "../../../base/assert.ts";
 import { floorDivide } from "../../../base/bigints.ts";
 import { epochDaysToDate, dateToEpochDays } from "../../../base/calendar.ts";
 import { findTimeZone } from "../../../base/time-zone.ts";
-import { DAY_NS, MS_NS } from "../../../models/series/catalog/series-time.ts";
+import { DAY_NS, MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 
 /** Returns a zone's offset from UTC at the given time, in nanoseconds. */
-export type ZoneOffset = (time: bigint) => bigint;
+export type ZoneOffsetLookup = (time: bigint) => bigint;
 
 /** The most recently used zone, which is cached because a query needs it for every window. */
-let last: { readonly name: string; readonly offsetAt: ZoneOffset } | undefined;
+let last: { readonly name: string; readonly offsetAt: ZoneOffsetLookup } | undefined;
 
 /** Returns the offset function of a zone, whose name the parser has already validated. */
-export function zoneOffset(name: string): ZoneOffset {
+export function zoneOffsetLookupFor(name: string): ZoneOffsetLookup {
   if (last?.name === name) return last.offsetAt;
   const zone = must(findTimeZone(name));
   let offsetMs = 0;
   let offsetNs = 0n;
-  const offsetAt: ZoneOffset = (time) => {
-    const found = zone.offsetAt(Number(floorDivide(time, MS_NS)));
+  const offsetAt: ZoneOffsetLookup = (time) => {
+    const found = zone.offsetAt(Number(floorDivide(time, MILLISECOND_NS)));
     // Reuse the previous bigint, because creating one is slower than the lookup itself.
     if (found !== offsetMs) {
-      offsetNs = BigInt(found) * MS_NS;
+      offsetNs = BigInt(found) * MILLISECOND_NS;
       offsetMs = found;
     }
     return offsetNs;
@@ -31,7 +31,7 @@ export function zoneOffset(name: string): ZoneOffset {
 }
 
 /** Converts a local time to UTC. Ambiguous and skipped times are resolved as in InfluxDB. */
-export function localTimeToUtc(local: bigint, zone: ZoneOffset | undefined): bigint {
+export function localTimeToUtc(local: bigint, zone: ZoneOffsetLookup | undefined): bigint {
   return zone === undefined ? local : local - zone(local - zone(local));
 }
 

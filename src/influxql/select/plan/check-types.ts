@@ -6,7 +6,7 @@ import type { Call, Reference } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
 import { functionTraitsOf, isTopOrBottom } from "../../functions/function-traits.ts";
 import type { SelectPlan } from "./plan.ts";
-import { nativeType } from "./plan.ts";
+import { uncastTypeOf } from "./plan.ts";
 import { QueryError } from "../compile/query-error.ts";
 import { inferExpressionType } from "../compile/types.ts";
 
@@ -28,7 +28,7 @@ function checkArgument(call: Call, plan: SelectPlan): void {
 }
 
 function isNative(reference: Reference, type: ColumnType, { inputs }: SelectPlan): boolean {
-  return inputs.some(({ columns }) => nativeType(reference, columns) === type);
+  return inputs.some(({ columns }) => uncastTypeOf(reference, columns) === type);
 }
 
 function refusal(call: Call, type: "string" | "boolean"): string {

@@ -6,15 +6,15 @@ import { compareKeys } from "../../../base/key.ts";
 import type { Expression } from "../../ast.ts";
 import { isMathFunction } from "../../functions/math.ts";
 import { anyExpression, childExpressions } from "../../walk.ts";
-import type { SelectPlan, ValueSlot } from "./plan.ts";
-import { castType } from "../compile/types.ts";
+import type { SelectPlan, InputColumn } from "./plan.ts";
+import { castTargetType } from "../compile/types.ts";
 
 /**
  * Returns the name and type of each field or tag that the selected columns and their function
  * arguments read.
  */
-export function selectedSlots(plan: SelectPlan): ValueSlot[] {
-  const slots: ValueSlot[] = [];
+export function selectedInputColumns(plan: SelectPlan): InputColumn[] {
+  const slots: InputColumn[] = [];
   const visit = (expression: Expression): void => {
     anyExpression(expression, (part) => {
       if (part.kind === "reference") {
@@ -27,7 +27,7 @@ export function selectedSlots(plan: SelectPlan): ValueSlot[] {
   return slots;
 }
 
-function add(slots: ValueSlot[], slot: ValueSlot): void {
+function add(slots: InputColumn[], slot: InputColumn): void {
   if (!slots.some(({ name, type }) => name === slot.name && type === slot.type)) slots.push(slot);
 }
 
@@ -35,10 +35,10 @@ function add(slots: ValueSlot[], slot: ValueSlot): void {
  * Returns the name and type of each field or tag that a query reads: first for the selected
  * columns, then for the WHERE condition.
  */
-export function collectSlots(plan: SelectPlan): ValueSlot[] {
-  const slots = selectedSlots(plan);
+export function collectInputColumns(plan: SelectPlan): InputColumn[] {
+  const slots = selectedInputColumns(plan);
   const { condition } = plan.compiled;
-  if (condition !== undefined) addConditionSlots(slots, condition);
+  if (condition !== undefined) addConditionInputColumns(slots, condition);
   return slots;
 }
 
@@ -46,10 +46,10 @@ export function collectSlots(plan: SelectPlan): ValueSlot[] {
  * Adds the fields and tags that a condition reads to `slots`. Their type is "unknown" unless the
  * condition casts them.
  */
-export function addConditionSlots(slots: ValueSlot[], condition: Expression): void {
+export function addConditionInputColumns(slots: InputColumn[], condition: Expression): void {
   anyExpression(condition, (part) => {
     if (part.kind === "reference" && part.cast !== "tag") {
-      add(slots, { name: part.name, type: castType(part) ?? "unknown" });
+      add(slots, { name: part.name, type: castTargetType(part) ?? "unknown" });
     }
     return false;
   });
@@ -59,8 +59,8 @@ export function addConditionSlots(slots: ValueSlot[], condition: Expression): vo
  * Returns the indexes in `slots` of the columns that InfluxDB 1.x uses to order points with equal
  * times. With the plain columns sorted by name, these are the leading string and tag columns.
  */
-export function tieBreakSlots(plan: SelectPlan, slots: readonly ValueSlot[]): number[] {
-  const plain: ValueSlot[] = [];
+export function tieBreakColumnIndexes(plan: SelectPlan, slots: readonly InputColumn[]): number[] {
+  const plain: InputColumn[] = [];
   const visit = (expression: Expression): void => {
     if (expression.kind === "call" && !isMathFunction(expression.name)) return;
     if (expression.kind === "reference") {

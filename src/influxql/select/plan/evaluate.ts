@@ -18,8 +18,8 @@ import {
   multiplyInt,
   remainderInt,
   subtractInt,
-  toInt,
-  toUnsigned,
+  wrapToInt64,
+  wrapToUint64,
   truncateToInt,
 } from "../../functions/int64.ts";
 import { computeMath, isMathFunction, preservesIntegerType } from "../../functions/math.ts";
@@ -105,7 +105,7 @@ export function compileExpression<R>(
 export function literalValue(expression: Expression): Value | undefined {
   switch (expression.kind) {
     case "integer":
-      return toInt(expression.value);
+      return wrapToInt64(expression.value);
     case "unsigned":
     case "number":
     case "string":
@@ -218,10 +218,10 @@ function compileBinary<R>(
  */
 const PATTERNS_MAX = 1000;
 
-export const compilePattern = memoize(PATTERNS_MAX, (source) => RE2JS.compile(source));
+export const compileCachedRegex = memoize(PATTERNS_MAX, (source) => RE2JS.compile(source));
 
 function regexOf(expression: Expression): RE2JS {
-  if (expression.kind === "regex") return compilePattern(expression.source);
+  if (expression.kind === "regex") return compileCachedRegex(expression.source);
   throw new QueryError("right side of a regular expression operator must be a regex");
 }
 
@@ -324,12 +324,12 @@ function computeInts(operator: BinaryOperator, a: number | bigint, b: number | b
 function computeUnsigned(operator: BinaryOperator, a: Value, b: Value): Value {
   if (!isNumber(a) || !isNumber(b)) return null;
   if (operator === "/" || operator === "%") {
-    const x = BigInt(toUnsigned(a));
-    const y = BigInt(toUnsigned(b));
-    return y === 0n ? 0 : toUnsigned(operator === "/" ? x / y : x % y);
+    const x = BigInt(wrapToUint64(a));
+    const y = BigInt(wrapToUint64(b));
+    return y === 0n ? 0 : wrapToUint64(operator === "/" ? x / y : x % y);
   }
   const result = computeInts(operator, a, b);
-  return isNumber(result) ? toUnsigned(result) : null;
+  return isNumber(result) ? wrapToUint64(result) : null;
 }
 
 /** Casts a value to `type`, or returns null if that is impossible. */

@@ -6,8 +6,8 @@ import { anyExpression } from "../../walk.ts";
 import { compareKeys } from "../../../base/key.ts";
 import type { Call, Expression, Field } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { compilePattern } from "./evaluate.ts";
-import { fieldName } from "../compile/column-names.ts";
+import { compileCachedRegex } from "./evaluate.ts";
+import { selectedColumnName } from "../compile/column-names.ts";
 import { QueryError } from "../compile/query-error.ts";
 
 /** The union of the fields and tags of all sources. */
@@ -31,19 +31,22 @@ export function expandDimensions(
   const names = new Set<string>();
   for (const dimension of dimensions) {
     if (dimension.kind === "reference") names.add(dimension.name);
-    const pattern = dimension.kind === "regex" ? compilePattern(dimension.source) : undefined;
+    const pattern = dimension.kind === "regex" ? compileCachedRegex(dimension.source) : undefined;
     if (dimension.kind !== "wildcard" && pattern === undefined) continue;
     for (const tag of columns.tags) if (pattern?.test(tag) ?? true) names.add(tag);
   }
   return [...names].toSorted(compareKeys);
 }
 
-export interface ExpandSettings {
+export interface WildcardExpansionSettings {
   readonly columns: SourceColumns;
   readonly dimensions: readonly Expression[];
 }
 
-export function expandFields(fields: readonly Field[], settings: ExpandSettings): Field[] {
+export function expandFields(
+  fields: readonly Field[],
+  settings: WildcardExpansionSettings,
+): Field[] {
   if (!fields.some(({ expression }) => anyExpression(expression, isPattern))) return [...fields];
   const named = namedColumns(settings);
   return fields.flatMap((field) => expandField(field, named));
@@ -53,7 +56,7 @@ function isPattern({ kind }: Expression): boolean {
   return kind === "wildcard" || kind === "regex";
 }
 
-function namedColumns({ columns, dimensions }: ExpandSettings): NamedColumn[] {
+function namedColumns({ columns, dimensions }: WildcardExpansionSettings): NamedColumn[] {
   const named: NamedColumn[] = [];
   for (const [name, type] of columns.fields) named.push({ name, isTag: type === "tag", type });
   const takesAllTags = dimensions.some(isPattern);
@@ -74,7 +77,7 @@ function expandField(field: Field, named: readonly NamedColumn[]): Field[] {
         .filter(({ isTag }) => (expression.type ?? kindOf(isTag)) === kindOf(isTag))
         .map(asField);
     case "regex": {
-      const pattern = compilePattern(expression.source);
+      const pattern = compileCachedRegex(expression.source);
       return named.filter(({ name }) => pattern.test(name)).map(asField);
     }
     case "call":
@@ -114,13 +117,13 @@ function expandCall(field: Field, call: Call, named: readonly NamedColumn[]): Fi
   if (symbol.kind === "wildcard" && symbol.type === "tag") {
     throw new QueryError(`unable to use tag wildcard in ${inner.name}()`);
   }
-  const pattern = symbol.kind === "regex" ? compilePattern(symbol.source) : undefined;
+  const pattern = symbol.kind === "regex" ? compileCachedRegex(symbol.source) : undefined;
   const types = [...numeric, ...(moreTypes[inner.name] ?? [])];
   return named
     .filter(({ name, type }) => types.includes(type) && (pattern?.test(name) ?? true))
     .map(({ name }) => ({
       expression: withSymbol(call, name),
-      alias: `${fieldName(field)}_${name}`,
+      alias: `${selectedColumnName(field)}_${name}`,
     }));
 }
 

@@ -9,23 +9,23 @@ import { getOrCreate } from "../../../base/maps.ts";
 import type { Expression, Reference } from "../../ast.ts";
 import type { PointBatch, SeriesView } from "../../../models/series/columns/series-scan.ts";
 import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
-import type { SeriesSource } from "../../point-shards.ts";
+import type { MeasurementReadSpec } from "../../point-shards.ts";
 import type { SelectContext } from "../../result.ts";
 import type { FieldInfo, Tags } from "../../select-data.ts";
 import { anyExpression } from "../../walk.ts";
 import type { MixedTypeColumn } from "./cast-column.ts";
 import { castPreservesValues } from "./cast-column.ts";
 import type { SourceColumns } from "./expand.ts";
-import type { List } from "./list.ts";
+import type { RandomAccessList } from "./list.ts";
 import { LazyList } from "./list.ts";
 import type { PausableWork } from "./pacer.ts";
-import type { MeasurementInput, RowInput, SelectPlan, ValueSlot } from "./plan.ts";
-import type { SlotBinding } from "./points.ts";
-import { Points, SelectedBatch, tagValue } from "./points.ts";
+import type { MeasurementInput, RowInput, SelectPlan, InputColumn } from "./plan.ts";
+import type { InputColumnBinding } from "./points.ts";
+import { QueryPointBatch, RowSubsetBatch, tagValue } from "./points.ts";
 import type { PointFilter, FilterField } from "./predicate.ts";
-import { compileFilter, isTag, reduceForTags } from "./predicate.ts";
+import { compileFilter, isTag, evaluateTagComparisons } from "./predicate.ts";
 import { QueryError } from "../compile/query-error.ts";
-import { castType } from "../compile/types.ts";
+import { castTargetType } from "../compile/types.ts";
 import { compareTags, findSeriesInSteps } from "./series-finder.ts";
 import { TagTable } from "./tag-table.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
@@ -49,12 +49,12 @@ export interface PointStream {
   readonly rowTies: readonly number[] | "streams" | undefined;
   /** The stored series that the stream reads. It is absent for the rows of a subquery. */
   readonly series?: StoredSeries;
-  read(bounds: TimeBounds): Iterable<Points> | AsyncIterable<Points>;
+  read(bounds: TimeBounds): Iterable<QueryPointBatch> | AsyncIterable<QueryPointBatch>;
 }
 
 export interface StoredSeries {
-  readonly source: SeriesSource;
-  readonly binding: SlotBinding;
+  readonly source: MeasurementReadSpec;
+  readonly binding: InputColumnBinding;
   readonly id: number;
   /** The filter for the series' points, or "all" if every point matches. */
   readonly filter: PointFilter | "all";
@@ -64,14 +64,14 @@ export interface ResultGroup {
   readonly name: string;
   /** The values of the GROUP BY tags, sorted by tag name. */
   readonly tags: Tags;
-  readonly streams: List<PointStream>;
+  readonly streams: RandomAccessList<PointStream>;
   /** The group's index within its SELECT. It is set only if the points are sharded. */
   readonly place?: number;
 }
 
 export interface GroupSettings {
   readonly context: SelectContext;
-  readonly slots: readonly ValueSlot[];
+  readonly slots: readonly InputColumn[];
   /** Whether the order of the streams affects the result. */
   readonly isOrdered: boolean;
   /** Counts points read; throws when there are too many. */
@@ -90,7 +90,7 @@ interface Members {
 export function* planGroups(
   plan: SelectPlan,
   settings: GroupSettings,
-): PausableWork<List<ResultGroup>> {
+): PausableWork<RandomAccessList<ResultGroup>> {
   const inputs: Members[] = [];
   for (const input of plan.inputs) {
     inputs.push(
@@ -109,7 +109,7 @@ function* groupFew(
   inputs: readonly Members[],
   { dimensions }: SelectPlan,
   { isOrdered, context }: GroupSettings,
-): PausableWork<List<ResultGroup>> {
+): PausableWork<RandomAccessList<ResultGroup>> {
   const groups = new Map<string, OpenGroup>();
   let seen = 0;
   for (const input of inputs) {
@@ -140,7 +140,7 @@ function* groupMany(
   inputs: readonly Members[],
   { dimensions }: SelectPlan,
   { isOrdered, context }: GroupSettings,
-): PausableWork<List<ResultGroup>> {
+): PausableWork<RandomAccessList<ResultGroup>> {
   const total = inputs.reduce((sum, { count }) => sum + count, 0);
   context.memory.hold(total * 8);
   const table = new TagTable(total, context.memory);
@@ -213,7 +213,7 @@ function* seriesOf(input: MeasurementInput, { plan, settings }: Scope): Pausable
   const { policyId, measurementId, fields } = info;
   const { slots, countPoints } = settings;
   const source = { policyId, measurementId, fields, columns: input.columns, slots, condition };
-  const streams = new SeriesStreams(source, { view: context.data, countPoints });
+  const streams = new SeriesStreamFactory(source, { view: context.data, countPoints });
   const { binding, filters } = streams;
   if (binding.places.every((place) => place === -1)) return noMembers;
   const ids = yield* findSeriesInSteps(condition, {
@@ -253,13 +253,13 @@ class Filters {
   readonly needsTags: boolean;
   readonly isField: IsField;
   readonly #condition: Expression | undefined;
-  readonly #binding: SlotBinding;
+  readonly #binding: InputColumnBinding;
   readonly #columns: SourceColumns;
   #shared: PointFilter | "all" | undefined;
 
   constructor(
     condition: Expression | undefined,
-    binding: SlotBinding,
+    binding: InputColumnBinding,
     { columns, isField }: Names,
   ) {
     this.#condition = condition;
@@ -278,12 +278,12 @@ class Filters {
     const condition = this.#condition;
     if (condition === undefined) return "all";
     if (!this.needsTags && this.#shared !== undefined) return this.#shared;
-    const reduced = reduceForTags(condition, {
+    const reduced = evaluateTagComparisons(condition, {
       isField: this.isField,
       tag: (name) => tagValue(tags, name) ?? "",
     });
     if (reduced === false) return undefined;
-    const find = fieldFinder(this.#binding.slots, this.#columns);
+    const find = createFieldFinder(this.#binding.slots, this.#columns);
     const filter = reduced === true ? "all" : compileFilter(reduced, find);
     if (!this.needsTags) this.#shared = filter;
     return filter;
@@ -294,13 +294,13 @@ class Filters {
  * Returns a function that finds the input column index and type of a field that a condition
  * references.
  */
-export function fieldFinder(
-  slots: readonly ValueSlot[],
+export function createFieldFinder(
+  slots: readonly InputColumn[],
   columns: SourceColumns,
 ): (reference: Reference) => FilterField {
   return (reference) => {
     const { name } = reference;
-    const type = castType(reference) ?? "unknown";
+    const type = castTargetType(reference) ?? "unknown";
     return {
       slot: slots.findIndex((slot) => slot.name === name && slot.type === type),
       type: columns.fields.get(name) ?? "unknown",
@@ -308,7 +308,7 @@ export function fieldFinder(
   };
 }
 
-interface FieldBinding extends SlotBinding {
+interface FieldBinding extends InputColumnBinding {
   /** The ids of the fields to scan, in the order of the batch's columns. */
   readonly fieldIds: readonly number[];
 }
@@ -316,7 +316,7 @@ interface FieldBinding extends SlotBinding {
 /** Maps a query's input columns (slots) to the fields and tags of a measurement. */
 export function bindMeasurement(
   { fields, columns }: { fields: readonly FieldInfo[]; columns: SourceColumns },
-  slots: readonly ValueSlot[],
+  slots: readonly InputColumn[],
 ): FieldBinding {
   const tagSlots = new Map<number, string>();
   const castSlots = new Set<number>();
@@ -342,18 +342,18 @@ export function bindMeasurement(
   return { slots, places, tagSlots, isRows: false, castSlots, mixedSlots, fieldIds };
 }
 
-export interface SeriesReader extends Pick<GroupSettings, "countPoints"> {
+export interface SeriesScanContext extends Pick<GroupSettings, "countPoints"> {
   readonly view: Pick<SeriesView, "scan">;
 }
 
 /** Makes the streams of a measurement's series. */
-export class SeriesStreams {
-  readonly source: SeriesSource;
-  readonly reader: SeriesReader;
+export class SeriesStreamFactory {
+  readonly source: MeasurementReadSpec;
+  readonly reader: SeriesScanContext;
   readonly binding: FieldBinding;
   readonly filters: Filters;
 
-  constructor(source: SeriesSource, reader: SeriesReader) {
+  constructor(source: MeasurementReadSpec, reader: SeriesScanContext) {
     const { columns, slots, condition } = source;
     const isField = (name: string): boolean => columns.fields.has(name);
     this.source = source;
@@ -379,9 +379,9 @@ export class SeriesStream implements PointStream, StoredSeries {
   readonly binding: FieldBinding;
   readonly isUnordered = false;
   readonly rowTies = undefined;
-  readonly #of: SeriesStreams;
+  readonly #of: SeriesStreamFactory;
 
-  constructor(of: SeriesStreams, id: number, { filter, tags }: Omit<Filtered, "binding">) {
+  constructor(of: SeriesStreamFactory, id: number, { filter, tags }: Omit<Filtered, "binding">) {
     this.#of = of;
     this.id = id;
     this.tags = tags;
@@ -393,11 +393,17 @@ export class SeriesStream implements PointStream, StoredSeries {
     return this;
   }
 
-  get source(): SeriesSource {
+  get source(): MeasurementReadSpec {
     return this.#of.source;
   }
 
-  *read({ from, to, isAscending, takesFew = false, isAgain }: TimeBounds): Iterable<Points> {
+  *read({
+    from,
+    to,
+    isAscending,
+    takesFew = false,
+    isAgain,
+  }: TimeBounds): Iterable<QueryPointBatch> {
     const { source, reader } = this.#of;
     const { policyId, measurementId } = source;
     const range = { from, to, descending: !isAscending, takesFew };
@@ -413,13 +419,16 @@ export class SeriesStream implements PointStream, StoredSeries {
 }
 
 interface Filtered {
-  readonly binding: SlotBinding;
+  readonly binding: InputColumnBinding;
   readonly filter: PointFilter | "all";
   readonly tags: Tags;
 }
 
-function filtered(batch: PointBatch, { binding, filter, tags }: Filtered): Points | undefined {
-  const points = new Points(batch, binding, tags);
+function filtered(
+  batch: PointBatch,
+  { binding, filter, tags }: Filtered,
+): QueryPointBatch | undefined {
+  const points = new QueryPointBatch(batch, binding, tags);
   if (filter === "all") return points;
   const mask = filter(points);
   let count = 0;
@@ -428,7 +437,7 @@ function filtered(batch: PointBatch, { binding, filter, tags }: Filtered): Point
   if (count === 0) return undefined;
   const rows = new Uint32Array(count);
   for (let i = 0, at = 0; i < mask.length; i++) if (mask[i] === 1) rows[at++] = i;
-  return new Points(new SelectedBatch(batch, rows), binding, tags);
+  return new QueryPointBatch(new RowSubsetBatch(batch, rows), binding, tags);
 }
 
 function* rowsOf(input: RowInput, { plan, settings }: Scope): PausableWork<Members> {
@@ -474,7 +483,7 @@ function boundsOfRows(bounds: TimeBounds, { compiled }: SelectPlan): TimeBounds 
   return { ...bounds, from };
 }
 
-function bindRows({ source }: RowInput, slots: readonly ValueSlot[]): SlotBinding {
+function bindRows({ source }: RowInput, slots: readonly InputColumn[]): InputColumnBinding {
   const tagSlots = new Map<number, string>();
   const places = slots.map((slot, index) => {
     const place = source.columnNames.indexOf(slot.name);

@@ -5,7 +5,7 @@ import { stableSortIndexes } from "../../functions/paused-sort.ts";
 import { MemoryScope } from "../../memory-account.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { ResultGroup } from "./groups.ts";
-import type { List } from "./list.ts";
+import type { RandomAccessList } from "./list.ts";
 import { selectByIndexes } from "./list.ts";
 import type { PausableWork } from "./pacer.ts";
 
@@ -18,10 +18,10 @@ const KEY_BYTES = 40;
  * their order. As in InfluxDB 1.x, SOFFSET without SLIMIT returns no series.
  */
 export function* limitSeries(
-  groups: List<ResultGroup>,
+  groups: RandomAccessList<ResultGroup>,
   { slimit, soffset }: SelectStatement,
   memory: MemoryAccount,
-): PausableWork<List<ResultGroup>> {
+): PausableWork<RandomAccessList<ResultGroup>> {
   if (slimit === 0 && soffset === 0) return groups;
   const names: string[] = [];
   const keys: string[] = [];

@@ -5,19 +5,23 @@
 import { stableSortIndexes } from "../../functions/paused-sort.ts";
 import type { PausableWork } from "./pacer.ts";
 
-export interface List<T> extends Iterable<T> {
+export interface RandomAccessList<T> extends Iterable<T> {
   readonly length: number;
   at(place: number): T | undefined;
   /** Returns an item's position in storage. Reading all items is fastest in that order. */
   readonly storedAt?: ((place: number) => number) | undefined;
 }
 
-export class LazyList<T> implements List<T> {
+export class LazyList<T> implements RandomAccessList<T> {
   readonly length: number;
-  readonly storedAt: List<T>["storedAt"];
+  readonly storedAt: RandomAccessList<T>["storedAt"];
   readonly #make: (place: number) => T;
 
-  constructor(length: number, make: (place: number) => T, storedAt?: List<T>["storedAt"]) {
+  constructor(
+    length: number,
+    make: (place: number) => T,
+    storedAt?: RandomAccessList<T>["storedAt"],
+  ) {
     this.length = length;
     this.#make = make;
     this.storedAt = storedAt;
@@ -33,17 +37,23 @@ export class LazyList<T> implements List<T> {
 }
 
 /** Returns a lazy list of the items at the given indexes. The items are not cached. */
-export function selectByIndexes<T>(list: List<T>, places: Uint32Array): List<T> {
+export function selectByIndexes<T>(
+  list: RandomAccessList<T>,
+  places: Uint32Array,
+): RandomAccessList<T> {
   return mapList(new LazyList(places.length, (at) => places[at] ?? 0), (place) => {
     return list.at(place) as T;
   });
 }
 
-export function mapList<T, U>(list: List<T>, change: (item: T) => U): List<U> {
+export function mapList<T, U>(
+  list: RandomAccessList<T>,
+  change: (item: T) => U,
+): RandomAccessList<U> {
   return new LazyList(list.length, (place) => change(list.at(place) as T));
 }
 
-export function reversedList<T>(list: List<T>): List<T> {
+export function reversedList<T>(list: RandomAccessList<T>): RandomAccessList<T> {
   if (Array.isArray(list)) return (list as readonly T[]).toReversed();
   const last = list.length - 1;
   const { storedAt } = list;
@@ -55,7 +65,7 @@ export function reversedList<T>(list: List<T>): List<T> {
 }
 
 /** Returns the indexes of all items in storage order. */
-export function* indexesInStorageOrder(list: List<unknown>): PausableWork<Uint32Array> {
+export function* indexesInStorageOrder(list: RandomAccessList<unknown>): PausableWork<Uint32Array> {
   const places = new Uint32Array(list.length);
   for (let place = 0; place < places.length; place++) places[place] = place;
   const { storedAt } = list;

@@ -12,9 +12,9 @@ import type { ColumnType } from "../../column-type.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { Value } from "../../result.ts";
 import type { PointStream } from "./groups.ts";
-import type { List } from "./list.ts";
-import type { SlotBinding } from "./points.ts";
-import { bindingForCopies, Points } from "./points.ts";
+import type { RandomAccessList } from "./list.ts";
+import type { InputColumnBinding } from "./points.ts";
+import { bindingForCopiedPoints, QueryPointBatch } from "./points.ts";
 import type { CursorOptions, StreamCursors } from "./stream-cursors.ts";
 import { isPointIncluded } from "./stream-cursors.ts";
 import type { StreamHeap } from "./stream-heap.ts";
@@ -32,7 +32,7 @@ const PAGE_BYTES = 100;
 const VALUE_BYTES = 24;
 
 interface Page {
-  readonly binding: SlotBinding;
+  readonly binding: InputColumnBinding;
   readonly values: Value[];
   /** Whether the stream may have more points after this page. */
   readonly isCut: boolean;
@@ -41,7 +41,7 @@ interface Page {
 export class PagedCursors implements StreamCursors {
   readonly #heap: StreamHeap;
   readonly #options: CursorOptions;
-  readonly #streams: List<PointStream>;
+  readonly #streams: RandomAccessList<PointStream>;
   readonly #memory: MemoryAccount;
   readonly #pages: Page[] = [];
   /** The target number of values per page. */
@@ -53,7 +53,7 @@ export class PagedCursors implements StreamCursors {
     heap: StreamHeap,
     options: CursorOptions,
     from: {
-      readonly streams: List<PointStream>;
+      readonly streams: RandomAccessList<PointStream>;
       readonly memory: MemoryAccount;
       readonly pagedValues: number | undefined;
     },
@@ -83,7 +83,7 @@ export class PagedCursors implements StreamCursors {
     return again.from <= again.to && this.#read(place, stream, again);
   }
 
-  pointsOf(place: number): Points {
+  pointsOf(place: number): QueryPointBatch {
     const { binding, values } = this.#pageOf(place);
     const start = this.#starts[place] ?? 0;
     return pointOf(binding, values.slice(start, start + HEAD + binding.slots.length));
@@ -119,7 +119,11 @@ export class PagedCursors implements StreamCursors {
     return this.#readLater(place, source, copy);
   }
 
-  async #readLater(place: number, source: AsyncIterable<Points>, copy: PageCopy): Promise<boolean> {
+  async #readLater(
+    place: number,
+    source: AsyncIterable<QueryPointBatch>,
+    copy: PageCopy,
+  ): Promise<boolean> {
     for await (const points of source) {
       // Copy all rows of a subquery. They may share a time, so the stream cannot be resumed by
       // time.
@@ -158,7 +162,7 @@ function bytesOf({ values }: Page): number {
 
 /** Collects the next points of a stream into a page. */
 class PageCopy {
-  binding: SlotBinding | undefined;
+  binding: InputColumnBinding | undefined;
   readonly values: Value[] = [];
   isCut = false;
   readonly #options: CursorOptions;
@@ -170,7 +174,7 @@ class PageCopy {
   }
 
   /** Copies as many points as fit, and returns whether the page is now full. */
-  isFullWith(points: Points): boolean {
+  isFullWith(points: QueryPointBatch): boolean {
     const width = points.binding.slots.length + HEAD;
     const most = Math.max(1, Math.floor(this.#length / width));
     const length = Math.min(most, this.#options.rowsWanted) * width;
@@ -179,11 +183,11 @@ class PageCopy {
     return this.isCut;
   }
 
-  addAll(points: Points): void {
+  addAll(points: QueryPointBatch): void {
     this.#copy(points, Infinity);
   }
 
-  #copy(points: Points, length: number): void {
+  #copy(points: QueryPointBatch, length: number): void {
     const { bounds, driving } = this.#options;
     const { values } = this;
     const { binding, count, offsets, startHour } = points;
@@ -198,13 +202,13 @@ class PageCopy {
 }
 
 /** Wraps a copied point in a single-row batch. */
-function pointOf(binding: SlotBinding, values: readonly Value[]): Points {
+function pointOf(binding: InputColumnBinding, values: readonly Value[]): QueryPointBatch {
   const tags: (readonly [string, string])[] = [];
   for (const [slot, name] of binding.tagSlots) {
     const value = values[HEAD + slot];
     if (typeof value === "string") tags.push([name, value]);
   }
-  return new Points(new PointCopy(binding, values), bindingForCopies(binding), tags);
+  return new QueryPointBatch(new PointCopy(binding, values), bindingForCopiedPoints(binding), tags);
 }
 
 class PointCopy implements PointBatch {
@@ -212,10 +216,10 @@ class PointCopy implements PointBatch {
   readonly count = 1;
   readonly firstOffset: number;
   readonly lastOffset: number;
-  readonly #binding: SlotBinding;
+  readonly #binding: InputColumnBinding;
   readonly #values: readonly Value[];
 
-  constructor(binding: SlotBinding, values: readonly Value[]) {
+  constructor(binding: InputColumnBinding, values: readonly Value[]) {
     this.startHour = Number(values[0]);
     this.firstOffset = Number(values[1]);
     this.lastOffset = this.firstOffset;

@@ -14,13 +14,13 @@ import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { ColumnType } from "../../column-type.ts";
 import { columnNames } from "../compile/column-names.ts";
 import type { CompiledSelect } from "../compile/compile.ts";
-import { compilePattern } from "./evaluate.ts";
+import { compileCachedRegex } from "./evaluate.ts";
 import type { SourceColumns } from "./expand.ts";
 import { expandDimensions, expandFields } from "./expand.ts";
 import type { RowSource } from "./row-source.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { TimeRange } from "../compile/time-condition.ts";
-import { castType, higherPrecedenceType, inferExpressionType } from "../compile/types.ts";
+import { castTargetType, higherPrecedenceType, inferExpressionType } from "../compile/types.ts";
 
 export interface MeasurementInput {
   readonly kind: "measurement";
@@ -37,7 +37,7 @@ export interface RowInput {
 
 export type SelectInput = MeasurementInput | RowInput;
 
-export interface ValueSlot {
+export interface InputColumn {
   readonly name: string;
   readonly type: ColumnType;
 }
@@ -80,7 +80,7 @@ export function planSelect(compiled: CompiledSelect, settings: PlanSettings): Se
   const expanded = expandFields(compiled.fields, { columns, dimensions: statement.dimensions });
   const fields = expanded.flatMap(withImplicitColumns);
   const typeOfReference = (reference: Reference): ColumnType =>
-    castType(reference) ?? nativeType(reference, columns);
+    castTargetType(reference) ?? uncastTypeOf(reference, columns);
   const types = fields.map(({ expression }) => inferExpressionType(expression, typeOfReference));
   const calls = uniqueCalls(fields);
   return {
@@ -96,7 +96,7 @@ export function planSelect(compiled: CompiledSelect, settings: PlanSettings): Se
 }
 
 /** Returns the type of a name before any cast. A field takes precedence over a tag of that name. */
-export function nativeType({ name, cast }: Reference, columns: SourceColumns): ColumnType {
+export function uncastTypeOf({ name, cast }: Reference, columns: SourceColumns): ColumnType {
   const other = cast !== "field" && columns.tags.has(name) ? "tag" : "unknown";
   return columns.fields.get(name) ?? other;
 }
@@ -117,7 +117,7 @@ function findInputs(
   const policyId = context.data.policyId(database, policy);
   const names = source.regex === undefined ? [source.name] : [];
   if (source.regex !== undefined) {
-    const pattern = compilePattern(source.regex.source);
+    const pattern = compileCachedRegex(source.regex.source);
     for (const name of context.data.measurementNames(policyId)) {
       if (pattern.test(name)) names.push(name);
     }

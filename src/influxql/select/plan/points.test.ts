@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
-import { Points } from "./points.ts";
+import { QueryPointBatch } from "./points.ts";
 
 const summary = { count: 2, min: 1.5, max: 2.5, sum: 4 };
 const batch: PointBatch = {
@@ -19,7 +19,7 @@ const batch: PointBatch = {
   summary: () => summary,
 };
 
-test("Points gives no summary of a column whose values a cast changes", () => {
+test("QueryPointBatch gives no summary of a column whose values a cast changes", () => {
   const binding = {
     slots: [
       { name: "v", type: "float" },
@@ -31,7 +31,7 @@ test("Points gives no summary of a column whose values a cast changes", () => {
     isRows: false,
     castSlots: new Set([1]),
   } as const;
-  const points = new Points(batch, binding, []);
+  const points = new QueryPointBatch(batch, binding, []);
   assert.equal(points.summary(0), summary);
   assert.equal(points.summary(1), undefined);
   assert.equal(points.summary(2), "absent");

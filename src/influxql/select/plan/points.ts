@@ -14,14 +14,14 @@ import type { Value } from "../../result.ts";
 import type { Tags } from "../../select-data.ts";
 import type { MixedTypeColumn } from "./cast-column.ts";
 import { castColumn, combineVariantColumns, combineVariantSummaries } from "./cast-column.ts";
-import type { ValueSlot } from "./plan.ts";
+import type { InputColumn } from "./plan.ts";
 
 /**
  * Says where each value that a query reads is found in one source: in a column of its batches, or
  * in a tag. A *slot* is the value's index among the query's input columns.
  */
-export interface SlotBinding {
-  readonly slots: readonly ValueSlot[];
+export interface InputColumnBinding {
+  readonly slots: readonly InputColumn[];
   /**
    * For each input column of the query, its index among a batch's columns, or -1 if it is not
    * there.
@@ -57,19 +57,19 @@ interface SlotReader {
  * A batch of points that is accessed by `slot`, the index of one of the query's input columns. Each
  * column is looked up and cast only once.
  */
-export class Points {
+export class QueryPointBatch {
   readonly startHour: number;
   readonly count: number;
   readonly firstOffset: number;
   readonly lastOffset: number;
   readonly tags: Tags;
-  readonly binding: SlotBinding;
+  readonly binding: InputColumnBinding;
   readonly #batch: PointBatch;
   readonly #columns: (Column | typeof absent | undefined)[] = [];
   readonly #readers: (SlotReader | undefined)[] = [];
   #offsets: Float64Array | undefined;
 
-  constructor(batch: PointBatch, binding: SlotBinding, tags: Tags) {
+  constructor(batch: PointBatch, binding: InputColumnBinding, tags: Tags) {
     this.startHour = batch.startHour;
     this.count = batch.count;
     this.firstOffset = batch.firstOffset;
@@ -162,7 +162,7 @@ export function valueAt(column: Column, row: number): FieldValue {
 }
 
 /** A batch that contains only the given rows of another batch. `rows` must be ascending. */
-export class SelectedBatch implements PointBatch {
+export class RowSubsetBatch implements PointBatch {
   readonly startHour: number;
   readonly count: number;
   readonly firstOffset: number;
@@ -240,13 +240,13 @@ function pickFloats(values: Float64Array, rows: Uint32Array): Float64Array {
   return picked;
 }
 
-const copyBindings = new WeakMap<SlotBinding, SlotBinding>();
+const copyBindings = new WeakMap<InputColumnBinding, InputColumnBinding>();
 
 /**
  * Adapts a binding to batches of copied points, whose columns are already in the order of the
  * query's input columns.
  */
-export function bindingForCopies(binding: SlotBinding): SlotBinding {
+export function bindingForCopiedPoints(binding: InputColumnBinding): InputColumnBinding {
   return getOrCreate(copyBindings, binding, () => {
     const { slots, places, tagSlots, isRows } = binding;
     const own = places.map((place, slot) => (place === -1 ? -1 : slot));

@@ -1,6 +1,6 @@
 /**
  * Evaluates the WHERE condition on tags and fields. Tag comparisons are evaluated once per series
- * (`reduceForTags`). Only the rest is evaluated for every point, a batch at a time
+ * (`evaluateTagComparisons`). Only the rest is evaluated for every point, a batch at a time
  * (`compileFilter`).
  *
  * A name that is neither a field nor a tag is treated as a missing tag, whose value is "".
@@ -10,11 +10,11 @@ import { isNumberType } from "../../../models/series/columns/field-type.ts";
 import type { ColumnType } from "../../column-type.ts";
 import { anyExpression } from "../../walk.ts";
 import type { CompiledExpression } from "./evaluate.ts";
-import { castValue, compileExpression, compilePattern, literalValue } from "./evaluate.ts";
-import type { Points } from "./points.ts";
+import { castValue, compileExpression, compileCachedRegex, literalValue } from "./evaluate.ts";
+import type { QueryPointBatch } from "./points.ts";
 import { hasValueAt } from "./points.ts";
 import { QueryError } from "../compile/query-error.ts";
-import { castType } from "../compile/types.ts";
+import { castTargetType } from "../compile/types.ts";
 
 export interface TagLookup {
   /** Returns whether a name refers to a field. */
@@ -24,14 +24,17 @@ export interface TagLookup {
 }
 
 /** Evaluates the tag comparisons of a condition. Returns a boolean or the remaining expression. */
-export function reduceForTags(condition: Expression, names: TagLookup): Expression | boolean {
+export function evaluateTagComparisons(
+  condition: Expression,
+  names: TagLookup,
+): Expression | boolean {
   switch (condition.kind) {
     case "parens":
-      return reduceForTags(condition.inner, names);
+      return evaluateTagComparisons(condition.inner, names);
     case "boolean":
       return condition.value;
     case "not": {
-      const inner = reduceForTags(condition.inner, names);
+      const inner = evaluateTagComparisons(condition.inner, names);
       return typeof inner === "boolean" ? !inner : { kind: "not", inner };
     }
     case "binary":
@@ -44,8 +47,8 @@ export function reduceForTags(condition: Expression, names: TagLookup): Expressi
 function reduceBinary(condition: BinaryExpression, names: TagLookup): Expression | boolean {
   const { operator } = condition;
   if (operator !== "AND" && operator !== "OR") return reduceComparison(condition, names);
-  const left = reduceForTags(condition.left, names);
-  const right = reduceForTags(condition.right, names);
+  const left = evaluateTagComparisons(condition.left, names);
+  const right = evaluateTagComparisons(condition.right, names);
   const isAnd = operator === "AND";
   if (typeof left === "boolean") return left === isAnd ? right : !isAnd;
   if (typeof right === "boolean") return right === isAnd ? left : !isAnd;
@@ -133,7 +136,7 @@ function evaluateIfConstant(condition: Expression): Expression | boolean {
 }
 
 /** Returns one flag per point of a batch, which is 1 if the point satisfies the condition. */
-export type PointFilter = (points: Points) => Uint8Array;
+export type PointFilter = (points: QueryPointBatch) => Uint8Array;
 
 /** A field that a filter reads. */
 export interface FilterField {
@@ -164,7 +167,7 @@ function combine(left: Uint8Array, right: Uint8Array, isAnd: boolean): Uint8Arra
 
 function compileRowFilter(condition: Expression, fieldOf: FindField): PointFilter {
   interface Row {
-    readonly points: Points;
+    readonly points: QueryPointBatch;
     readonly row: number;
   }
   const resolve = (leaf: Reference | Call): CompiledExpression<Row> => {
@@ -172,7 +175,7 @@ function compileRowFilter(condition: Expression, fieldOf: FindField): PointFilte
       throw new QueryError(`invalid function call in condition: ${leaf.name}()`);
     }
     const { slot, type } = fieldOf(leaf);
-    const cast = castType(leaf);
+    const cast = castTargetType(leaf);
     if (cast === undefined) return { type, evaluate: ({ points, row }) => points.value(slot, row) };
     return { type: cast, evaluate: ({ points, row }) => castValue(points.value(slot, row), cast) };
   };
@@ -246,7 +249,7 @@ export function tagValueMatches(
   operand: Expression,
 ): boolean {
   if (operand.kind === "regex") {
-    return compilePattern(operand.source).test(value) === (operator === "=~");
+    return compileCachedRegex(operand.source).test(value) === (operator === "=~");
   }
   const literal = literalValue(operand);
   return operator === "=" ? value === literal : operator === "!=" && value !== literal;

@@ -4,7 +4,7 @@
 import type { Tags } from "../../select-data.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { SourceColumns } from "./expand.ts";
-import type { List } from "./list.ts";
+import type { RandomAccessList } from "./list.ts";
 import type { PausableWork } from "./pacer.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
@@ -28,5 +28,5 @@ export interface RowSource {
   /** The column names, in the order of the batches' columns. */
   readonly columnNames: readonly string[];
   /** Returns the source's groups in result order. */
-  planGroups(): PausableWork<List<RowGroup>>;
+  planGroups(): PausableWork<RandomAccessList<RowGroup>>;
 }

@@ -9,7 +9,7 @@ import { runWithoutPausing } from "./pacer.ts";
 import type { PausableWork } from "./pacer.ts";
 import { isTag, tagValueMatches } from "./predicate.ts";
 
-export interface FinderOptions {
+export interface FindSeriesOptions {
   readonly data: SelectData;
   readonly info: MeasurementInfo;
   readonly isField: (name: string) => boolean;
@@ -19,7 +19,10 @@ export interface FinderOptions {
 const VALUES_PER_STEP = 256;
 
 /** Returns the ids of the candidate series in ascending order. */
-export function findSeries(condition: Expression | undefined, options: FinderOptions): Uint32Array {
+export function findSeries(
+  condition: Expression | undefined,
+  options: FindSeriesOptions,
+): Uint32Array {
   return runWithoutPausing(findSeriesInSteps(condition, options));
 }
 
@@ -29,7 +32,7 @@ export function findSeries(condition: Expression | undefined, options: FinderOpt
  */
 export function* findSeriesInSteps(
   condition: Expression | undefined,
-  options: FinderOptions,
+  options: FindSeriesOptions,
 ): PausableWork<Uint32Array> {
   return (yield* bound(condition, options)) ?? options.data.allSeries(options.info);
 }
@@ -37,7 +40,7 @@ export function* findSeriesInSteps(
 /** Returns the series for which the condition can be true, or undefined for all series. */
 function* bound(
   condition: Expression | undefined,
-  options: FinderOptions,
+  options: FindSeriesOptions,
 ): PausableWork<Uint32Array | undefined> {
   switch (condition?.kind) {
     case "parens":
@@ -65,7 +68,7 @@ const noIds: Uint32Array | undefined = new Uint32Array(0);
 
 function* boundOfBinary(
   condition: BinaryExpression,
-  options: FinderOptions,
+  options: FindSeriesOptions,
 ): PausableWork<Uint32Array | undefined> {
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
@@ -82,7 +85,7 @@ function* boundOfBinary(
 function* boundOfTag(
   key: string,
   condition: BinaryExpression,
-  { data, info }: FinderOptions,
+  { data, info }: FindSeriesOptions,
 ): PausableWork<Uint32Array | undefined> {
   const { operator, right } = condition;
   if (!["=", "!=", "=~", "!~"].includes(operator)) return undefined;

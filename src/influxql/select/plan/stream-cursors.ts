@@ -1,7 +1,7 @@
 /** Cursors that track the current batch and row of each stream during a merge. */
 import type { Value } from "../../result.ts";
 import type { PointStream } from "./groups.ts";
-import type { Points } from "./points.ts";
+import type { QueryPointBatch } from "./points.ts";
 import { hasValueAt } from "./points.ts";
 import type { StreamHeap } from "./stream-heap.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
@@ -27,7 +27,7 @@ export interface StreamCursors {
   /** Advances a stream to its next point. Returns false at the end. */
   next(place: number): boolean | Promise<boolean>;
   /** Returns a stream's current batch. rowOf() returns its current row in that batch. */
-  pointsOf(place: number): Points;
+  pointsOf(place: number): QueryPointBatch;
   rowOf(place: number): number;
   /** Returns a value of a stream's current point. */
   valueOf(place: number, slot: number): Value;
@@ -37,7 +37,11 @@ export interface StreamCursors {
  * Returns whether a point counts for the query: it is a subquery row, or has a value in one of the
  * input columns listed in `driving`.
  */
-export function isPointIncluded(points: Points, row: number, driving: readonly number[]): boolean {
+export function isPointIncluded(
+  points: QueryPointBatch,
+  row: number,
+  driving: readonly number[],
+): boolean {
   if (points.isRows) return true;
   for (const slot of driving) {
     const column = points.column(slot);
@@ -46,7 +50,7 @@ export function isPointIncluded(points: Points, row: number, driving: readonly n
   return false;
 }
 
-type Next = () => Points | undefined | Promise<Points | undefined>;
+type Next = () => QueryPointBatch | undefined | Promise<QueryPointBatch | undefined>;
 
 /** Keeps every stream open with its current batch, which is fast but suits only few streams. */
 export class OpenStreamCursors implements StreamCursors {
@@ -55,7 +59,7 @@ export class OpenStreamCursors implements StreamCursors {
   readonly #driving: readonly number[];
   readonly #step: 1 | -1;
   readonly #next: Next[] = [];
-  readonly #points: Points[] = [];
+  readonly #points: QueryPointBatch[] = [];
   readonly #rows: number[] = [];
 
   constructor(heap: StreamHeap, { bounds, driving }: CursorOptions) {
@@ -75,8 +79,8 @@ export class OpenStreamCursors implements StreamCursors {
     return this.#settle(place) || this.#nextBatch(place);
   }
 
-  pointsOf(place: number): Points {
-    return this.#points[place] as Points;
+  pointsOf(place: number): QueryPointBatch {
+    return this.#points[place] as QueryPointBatch;
   }
 
   rowOf(place: number): number {
@@ -96,14 +100,17 @@ export class OpenStreamCursors implements StreamCursors {
     }
   }
 
-  async #nextBatchLater(place: number, first: Promise<Points | undefined>): Promise<boolean> {
+  async #nextBatchLater(
+    place: number,
+    first: Promise<QueryPointBatch | undefined>,
+  ): Promise<boolean> {
     for (let points = await first; points !== undefined; points = await this.#next[place]?.()) {
       if (this.#enter(place, points)) return true;
     }
     return false;
   }
 
-  #enter(place: number, points: Points): boolean {
+  #enter(place: number, points: QueryPointBatch): boolean {
     this.#points[place] = points;
     this.#rows[place] = this.#step === 1 ? 0 : points.count - 1;
     return this.#settle(place);

@@ -15,12 +15,12 @@ import type { MemoryAccount } from "../../memory-account.ts";
 import { unlimitedMemory } from "../../memory-account.ts";
 import type { AccumulatorState } from "../../point-shards.ts";
 import type { PausableWork } from "../plan/pacer.ts";
-import type { Points } from "../plan/points.ts";
+import type { QueryPointBatch } from "../plan/points.ts";
 import { hasValueAt, valueAt } from "../plan/points.ts";
 import { QueryError } from "../compile/query-error.ts";
 
-export interface PointSpan {
-  readonly points: Points;
+export interface ColumnRowRange {
+  readonly points: QueryPointBatch;
   readonly column: Column;
   /** The row indexes to aggregate, from `from` to `to` (exclusive). */
   readonly from: number;
@@ -31,13 +31,13 @@ export interface PointSpan {
 /** A result value and, for selectors, the point that it came from. */
 export interface AggregateResult {
   readonly value: FieldValue;
-  readonly points?: Points;
+  readonly points?: QueryPointBatch;
   readonly row?: number;
 }
 
 export interface Accumulator {
   reset(): void;
-  fold(span: PointSpan): void;
+  fold(span: ColumnRowRange): void;
   /**
    * Adds a whole batch using only its summary. Returns false if the caller must use fold() instead.
    */
@@ -64,7 +64,7 @@ export class CountAccumulator implements Accumulator {
     this.#counts.length = 0;
   }
 
-  fold({ column, from, to, slot }: PointSpan): void {
+  fold({ column, from, to, slot }: ColumnRowRange): void {
     this.#counts[slot] = (this.#counts[slot] ?? 0) + countPresent(column, from, to);
   }
 
@@ -112,7 +112,7 @@ export class SumAccumulator implements Accumulator {
     this.#counts.length = 0;
   }
 
-  fold(span: PointSpan): void {
+  fold(span: ColumnRowRange): void {
     const { column, from, to, slot } = span;
     const count = countPresent(column, from, to);
     if (count === 0) return;
@@ -150,7 +150,7 @@ export class SumAccumulator implements Accumulator {
   }
 }
 
-function sumFloats({ column, from, to }: PointSpan): number {
+function sumFloats({ column, from, to }: ColumnRowRange): number {
   const { values, present } = column;
   let sum = 0;
   if (!(values instanceof Float64Array)) {
@@ -162,7 +162,7 @@ function sumFloats({ column, from, to }: PointSpan): number {
   return sum;
 }
 
-function sumInts(span: PointSpan): Int {
+function sumInts(span: ColumnRowRange): Int {
   const { column, from, to } = span;
   const { values, present } = column;
   if (values instanceof Float64Array) {
@@ -188,7 +188,7 @@ function sumInts(span: PointSpan): Int {
 /** Implements min(), max(), first() and last() by keeping the best point of each window. */
 export class SelectorAccumulator implements Accumulator {
   readonly #values: FieldValue[] = [];
-  readonly #points: Points[] = [];
+  readonly #points: QueryPointBatch[] = [];
   readonly #rows: number[] = [];
   readonly #kind: "min" | "max" | "first" | "last";
   /** Whether the selected point is needed, rather than only its value. */
@@ -205,7 +205,7 @@ export class SelectorAccumulator implements Accumulator {
     this.#rows.length = 0;
   }
 
-  fold(span: PointSpan): void {
+  fold(span: ColumnRowRange): void {
     const { points, column, slot } = span;
     const row = this.#bestRow(span);
     if (row === -1) return;
@@ -229,7 +229,7 @@ export class SelectorAccumulator implements Accumulator {
     return true;
   }
 
-  #bestRow(span: PointSpan): number {
+  #bestRow(span: ColumnRowRange): number {
     const { column, from, to } = span;
     switch (this.#kind) {
       case "first":
@@ -298,7 +298,7 @@ export function winsTimeTie(
   return typeof value === "boolean" && kind === "first" ? value < before : value > before;
 }
 
-type Rows = Pick<PointSpan, "from" | "to">;
+type Rows = Pick<ColumnRowRange, "from" | "to">;
 
 function leastFloat(
   values: Float64Array,
@@ -348,7 +348,7 @@ function extremeRow(column: Column, { from, to }: Rows, sign: 1 | -1): number {
 }
 
 export interface PointRef {
-  readonly points: Points;
+  readonly points: QueryPointBatch;
   readonly row: number;
 }
 
@@ -374,7 +374,7 @@ export class SpreadAccumulator implements Accumulator {
     this.#greatest.reset();
   }
 
-  fold(span: PointSpan): void {
+  fold(span: ColumnRowRange): void {
     this.#least.fold(span);
     this.#greatest.fold(span);
   }
@@ -404,7 +404,7 @@ export class SpreadAccumulator implements Accumulator {
 /** The buffered values of a window and, if they are kept, the batch and row of each. */
 export interface CollectedPoints {
   readonly values: readonly FieldValue[];
-  readonly points: readonly Points[];
+  readonly points: readonly QueryPointBatch[];
   readonly rows: readonly number[];
 }
 
@@ -418,8 +418,8 @@ export type CollectedPointsReducer = (
 ) => PausableWork<readonly AggregateResult[]>;
 
 /** Buffers all values of each window for functions such as median(). */
-export class CollectAccumulator implements Accumulator {
-  readonly #windows: { values: FieldValue[]; points: Points[]; rows: number[] }[] = [];
+export class BufferingAccumulator implements Accumulator {
+  readonly #windows: { values: FieldValue[]; points: QueryPointBatch[]; rows: number[] }[] = [];
   readonly #finish: CollectedPointsReducer;
   readonly #keeping: CollectMode;
   #heldMax = 0;
@@ -448,7 +448,7 @@ export class CollectAccumulator implements Accumulator {
     return this.#keeping === "values" ? 12 : 32;
   }
 
-  fold({ points, column, from, to, slot }: PointSpan): void {
+  fold({ points, column, from, to, slot }: ColumnRowRange): void {
     const window = (this.#windows[slot] ??= { values: [], points: [], rows: [] });
     this.#held += to - from;
     if (this.#heldMax > 0 && this.#held > this.#heldMax) {
@@ -488,12 +488,12 @@ function* inOrder(collected: CollectedPoints): PausableWork<CollectedPoints> {
   const order = yield* stableSortIndexes(sequentialIndexes(values), compare);
   const sorted = {
     values: new Array<FieldValue>(values.length),
-    points: new Array<Points>(values.length),
+    points: new Array<QueryPointBatch>(values.length),
     rows: new Array<number>(values.length),
   };
   for (const [at, place] of order.entries()) {
     sorted.values[at] = values[place] as FieldValue;
-    sorted.points[at] = points[place] as Points;
+    sorted.points[at] = points[place] as QueryPointBatch;
     sorted.rows[at] = rows[place] as number;
     if (at % STEP === 0) yield;
   }

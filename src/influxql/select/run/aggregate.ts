@@ -10,26 +10,26 @@ import type { Call, Fill } from "../../ast.ts";
 import { functionTraitsOf, isTopOrBottom } from "../../functions/function-traits.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import { TimeBuckets } from "./buckets.ts";
-import type { CallSeries } from "./call-series.ts";
-import { emptySeries, fillValues, transformSeries } from "./call-series.ts";
+import type { CallResultSeries } from "./call-series.ts";
+import { emptyCallResultSeries, fillValues, transformSeries } from "./call-series.ts";
 import type { ResultGroup } from "../plan/groups.ts";
 import { findFirstOrLastPoint } from "./edge-point.ts";
-import type { SlotAccumulator, WindowScan } from "./fold-points.ts";
-import { foldStreams } from "./fold-points.ts";
+import type { ColumnAccumulator, WindowScan } from "./fold-points.ts";
+import { accumulateStreams } from "./fold-points.ts";
 import { makeAccumulator, partialResultKind } from "./make-accumulator.ts";
 import { makePointFunction } from "./make-point-function.ts";
 import { readValues } from "./merge-points.ts";
 import type { Pacer, PausableWork } from "../plan/pacer.ts";
 import type { SelectPlan } from "../plan/plan.ts";
-import type { Points } from "../plan/points.ts";
+import type { QueryPointBatch } from "../plan/points.ts";
 import type { FieldValue, PointFunction } from "../../functions/point-function.ts";
 import type { Value } from "../../result.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { inferExpressionType } from "../compile/types.ts";
 import { maxWindowLengthNs, windowOf } from "../compile/windows.ts";
-import type { TimeInterval } from "../compile/windows.ts";
+import type { GroupByInterval } from "../compile/windows.ts";
 import { isIntegerType } from "../../column-type.ts";
-import { toUnsigned } from "../../functions/int64.ts";
+import { wrapToUint64 } from "../../functions/int64.ts";
 import { intOf } from "../../functions/point-function.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 
@@ -54,7 +54,7 @@ export interface AggregateSettings {
     | undefined;
 }
 
-interface WindowLeaf extends SlotAccumulator {
+interface WindowLeaf extends ColumnAccumulator {
   readonly kind: "windows";
   readonly call: Call;
   readonly scan: WindowScan;
@@ -87,7 +87,7 @@ type CallNode = WindowLeaf | PointLeaf | EdgeLeaf | Transformation;
 const CELLS_PER_STEP = 1024;
 
 /** Computes the calls of a plan for one group at a time. */
-export class Aggregation {
+export class GroupAggregator {
   readonly #settings: AggregateSettings;
   readonly #scans: WindowScan[] = [];
   readonly #nodes: readonly CallNode[];
@@ -98,13 +98,14 @@ export class Aggregation {
   }
 
   /** Returns the results for a group, in the order of the plan's calls. */
-  async compute(group: ResultGroup, pacer: Pacer): Promise<CallSeries[]> {
+  async compute(group: ResultGroup, pacer: Pacer): Promise<CallResultSeries[]> {
     this.reset();
     const { foldOnShards, tieSlots } = this.#settings;
     for (const scan of this.#scans) {
-      await (foldOnShards?.(group, scan) ?? foldStreams(group.streams, scan, { pacer, tieSlots }));
+      await (foldOnShards?.(group, scan) ??
+        accumulateStreams(group.streams, scan, { pacer, tieSlots }));
     }
-    const results: CallSeries[] = [];
+    const results: CallResultSeries[] = [];
     for (const node of this.#nodes) results.push(await this.#evaluate(node, group, pacer));
     return results;
   }
@@ -167,7 +168,7 @@ export class Aggregation {
     return call.name === "mode" || (call.name === "percentile" && this.#keepsPoints(call));
   }
 
-  #makeWindowLeaf(call: Call, folding: SlotAccumulator, bounds: TimeBounds): WindowLeaf {
+  #makeWindowLeaf(call: Call, folding: ColumnAccumulator, bounds: TimeBounds): WindowLeaf {
     const { plan, bucketsMax, hasStart, fill } = this.#settings;
     const { interval } = plan.compiled;
     const isByTime = this.#needsOrder(call);
@@ -197,7 +198,7 @@ export class Aggregation {
     return this.#settings.hasStart ? { ...bounds, from: bounds.from - length } : bounds;
   }
 
-  async #evaluate(node: CallNode, group: ResultGroup, pacer: Pacer): Promise<CallSeries> {
+  async #evaluate(node: CallNode, group: ResultGroup, pacer: Pacer): Promise<CallResultSeries> {
     switch (node.kind) {
       case "windows":
         return this.#finish(node, pacer);
@@ -213,13 +214,17 @@ export class Aggregation {
       }
       case "transformation": {
         const input = await this.#evaluate(node.input, group, pacer);
-        if (input === emptySeries) return input;
+        if (input === emptyCallResultSeries) return input;
         return pacer.run(transformSeries(input, pointFunctionOf(node.call, this.#settings)));
       }
     }
   }
 
-  async #runOverPoints(node: PointLeaf, group: ResultGroup, pacer: Pacer): Promise<CallSeries> {
+  async #runOverPoints(
+    node: PointLeaf,
+    group: ResultGroup,
+    pacer: Pacer,
+  ): Promise<CallResultSeries> {
     const made = pointFunctionOf(node.call, this.#settings);
     const times: bigint[] = [];
     const values: Value[] = [];
@@ -248,11 +253,12 @@ export class Aggregation {
     { call, slot }: PointLeaf,
     group: ResultGroup,
     { isLater, pacer }: { readonly isLater: boolean; readonly pacer: Pacer },
-  ): Promise<CallSeries> {
+  ): Promise<CallResultSeries> {
     const { plan, bounds: inner, tieSlots } = this.#settings;
     const isStored = plan.inputs.every(({ kind }) => kind === "measurement");
     const [from, to] = isLater ? [inner.to + 1n, TIME_MAX] : [TIME_MIN, inner.from - 1n];
-    if (functionTraitsOf(call).spansGaps !== true || !isStored || from > to) return emptySeries;
+    if (functionTraitsOf(call).spansGaps !== true || !isStored || from > to)
+      return emptyCallResultSeries;
     const bounds = { ...inner, from, to };
     return findFirstOrLastPoint(group, {
       slot,
@@ -264,7 +270,7 @@ export class Aggregation {
     });
   }
 
-  async #finish(leaf: WindowLeaf, pacer: Pacer): Promise<CallSeries> {
+  async #finish(leaf: WindowLeaf, pacer: Pacer): Promise<CallResultSeries> {
     const { plan, fill, isSelector } = this.#settings;
     const { interval } = plan.compiled;
     const { accumulator, call, scan } = leaf;
@@ -272,7 +278,7 @@ export class Aggregation {
       isTopOrBottom(call) || call.name === "sample" || (isSelector && interval === undefined);
     const times: bigint[] = [];
     const values: Value[] = [];
-    const points: (Points | undefined)[] = [];
+    const points: (QueryPointBatch | undefined)[] = [];
     const rows: number[] = [];
     const type = inferExpressionType(call, plan.typeOfReference);
     const inOrder = scan.buckets.order();
@@ -287,7 +293,7 @@ export class Aggregation {
       for (const cell of cells) {
         const row = cell.row ?? 0;
         times.push(ownTimes && cell.points !== undefined ? cell.points.time(row) : start);
-        values.push(type === "unsigned" ? toUnsigned(intOf(cell.value)) : cell.value);
+        values.push(type === "unsigned" ? wrapToUint64(intOf(cell.value)) : cell.value);
         points.push(cell.points);
         rows.push(row);
         if (times.length % CELLS_PER_STEP === 0 && pacer.isDue()) await pacer.pause();
@@ -296,7 +302,7 @@ export class Aggregation {
     const series = { times, values, points, rows };
     const hasFill = interval !== undefined && fill?.mode !== "none";
     const isFilled = hasFill && functionTraitsOf(call).returnsRows !== true;
-    if (!isFilled || times.length === 0) return times.length === 0 ? emptySeries : series;
+    if (!isFilled || times.length === 0) return times.length === 0 ? emptyCallResultSeries : series;
     const hasAllWindows = scan.buckets.isDense && !ownTimes && singles === slots.length;
     if (hasAllWindows || leaf.grid.isFull(series)) return series;
     const filled = await pacer.run(leaf.grid.padEmptyWindows(series));
@@ -324,29 +330,29 @@ export function pointFunctionOf(call: Call, settings: AggregateSettings): PointF
  * Lists all windows from the start of the range (or the first point) to its end, in result order.
  */
 class Grid {
-  readonly #interval: TimeInterval | undefined;
+  readonly #interval: GroupByInterval | undefined;
   readonly #bounds: TimeBounds;
   readonly #hasStart: boolean;
   #known: bigint[] | undefined;
 
-  constructor(interval: TimeInterval | undefined, bounds: TimeBounds, hasStart: boolean) {
+  constructor(interval: GroupByInterval | undefined, bounds: TimeBounds, hasStart: boolean) {
     this.#interval = interval;
     this.#bounds = bounds;
     this.#hasStart = hasStart;
   }
 
   /** Returns whether the series is known to have a value for every window, and so needs no fill. */
-  isFull({ times, values }: CallSeries): boolean {
+  isFull({ times, values }: CallResultSeries): boolean {
     const known = this.#known;
     if (known?.length !== times.length || values.includes(null)) return false;
     return times.every((time, at) => time === known[at]);
   }
 
   /** Returns the series with a null inserted for every window that has no value. */
-  *padEmptyWindows(series: CallSeries): PausableWork<CallSeries & { values: Value[] }> {
+  *padEmptyWindows(series: CallResultSeries): PausableWork<CallResultSeries & { values: Value[] }> {
     const times = yield* this.#starts(series.times);
     const values: Value[] = [];
-    const points: (Points | undefined)[] = [];
+    const points: (QueryPointBatch | undefined)[] = [];
     const rows: number[] = [];
     let at = 0;
     for (const time of times) {

@@ -10,7 +10,7 @@ import { floorDivide } from "../../../base/bigints.ts";
 import { HOUR_NS_BIG, timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
-import type { TimeInterval } from "../compile/windows.ts";
+import type { GroupByInterval } from "../compile/windows.ts";
 import { hasUniformWindows, windowCount, windowOf } from "../compile/windows.ts";
 
 /** The maximum number of windows for dense numbering. */
@@ -18,7 +18,7 @@ const DENSE_MAX = 100_000;
 
 export interface TimeBucketOptions {
   /** The GROUP BY interval, or undefined for a single window over the whole range. */
-  readonly interval: TimeInterval | undefined;
+  readonly interval: GroupByInterval | undefined;
   readonly bounds: TimeBounds;
   /** Whether the query specified a lower time bound. */
   readonly hasStart: boolean;
@@ -145,7 +145,7 @@ class UniformGrid {
   #hourPlace = 0;
   #hourInto = 0;
 
-  constructor(interval: TimeInterval, origin: bigint) {
+  constructor(interval: GroupByInterval, origin: bigint) {
     this.#lengthNs = interval.ns;
     this.#length = Number(interval.ns);
     this.#shift = interval.offsetNs;

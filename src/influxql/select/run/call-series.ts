@@ -4,32 +4,37 @@
  */
 import type { Fill } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { toIntegerInRange, toInt, truncateToInt } from "../../functions/int64.ts";
+import { toIntegerInRange, wrapToInt64, truncateToInt } from "../../functions/int64.ts";
 import type { FieldValue, PointFunction } from "../../functions/point-function.ts";
 import type { Value } from "../../result.ts";
 import { isNumber } from "../plan/evaluate.ts";
 import type { PausableWork } from "../plan/pacer.ts";
-import type { Points } from "../plan/points.ts";
+import type { QueryPointBatch } from "../plan/points.ts";
 import { isIntegerType } from "../../column-type.ts";
 
-export interface CallSeries {
+export interface CallResultSeries {
   readonly times: readonly bigint[];
   readonly values: readonly Value[];
   /** The batch that each value was selected from, or undefined for a computed value. */
-  readonly points: readonly (Points | undefined)[];
+  readonly points: readonly (QueryPointBatch | undefined)[];
   readonly rows: readonly number[];
 }
 
-export const emptySeries: CallSeries = { times: [], values: [], points: [], rows: [] };
+export const emptyCallResultSeries: CallResultSeries = {
+  times: [],
+  values: [],
+  points: [],
+  rows: [],
+};
 
 /** The number of values processed between two chances to yield to the event loop. */
 const STEP = 8192;
 
 /** Applies a point function to a series, skipping empty windows. */
 export function* transformSeries(
-  series: CallSeries,
+  series: CallResultSeries,
   made: PointFunction,
-): PausableWork<CallSeries> {
+): PausableWork<CallResultSeries> {
   const times: bigint[] = [];
   const values: Value[] = [];
   const emit = (time: bigint, value: FieldValue): void => {
@@ -48,7 +53,7 @@ export function* transformSeries(
 /**
  * Returns a call's value in a row that only other calls produced: null, except with fill(number).
  */
-export function missingValue(fill: Fill | undefined, type: ColumnType): Value {
+export function missingCallValue(fill: Fill | undefined, type: ColumnType): Value {
   return fill?.mode === "number" ? fillNumber(fill.value, type) : null;
 }
 
@@ -62,7 +67,8 @@ export function plainColumnFillValue(value: number | bigint, type: ColumnType): 
 /** Converts the argument of fill(number) to a column's type. */
 function fillNumber(value: number | bigint, type: ColumnType): Value {
   if (type === "float") return Number(value);
-  if (type === "integer") return typeof value === "bigint" ? toInt(value) : truncateToInt(value);
+  if (type === "integer")
+    return typeof value === "bigint" ? wrapToInt64(value) : truncateToInt(value);
   if (type === "unsigned") return toIntegerInRange(value, type) ?? null;
   // For strings and booleans, InfluxDB fills with the type's zero value.
   if (type === "string") return "";

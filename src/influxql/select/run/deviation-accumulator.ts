@@ -5,7 +5,7 @@
  */
 import type { AccumulatorState } from "../../point-shards.ts";
 import { hasValueAt, valueAt } from "../plan/points.ts";
-import type { Accumulator, AggregateResult, PointSpan } from "./accumulators.ts";
+import type { Accumulator, AggregateResult, ColumnRowRange } from "./accumulators.ts";
 
 type Moments = readonly [count: number, mean: number, squares: number];
 
@@ -18,7 +18,7 @@ export class DeviationAccumulator implements Accumulator {
     this.#windows.length = 0;
   }
 
-  fold({ column, from, to, slot }: PointSpan): void {
+  fold({ column, from, to, slot }: ColumnRowRange): void {
     let [count, mean, squares] = nothing;
     for (let i = from; i < to; i++) {
       if (hasValueAt(column, i)) mean += (Number(valueAt(column, i)) - mean) / ++count;

@@ -5,8 +5,8 @@
 import type { FieldValue } from "../../functions/point-function.ts";
 import type { PointRef } from "./accumulators.ts";
 import { compareTimes, winsTimeTie } from "./accumulators.ts";
-import type { CallSeries } from "./call-series.ts";
-import { emptySeries } from "./call-series.ts";
+import type { CallResultSeries } from "./call-series.ts";
+import { emptyCallResultSeries } from "./call-series.ts";
 import type { ResultGroup } from "../plan/groups.ts";
 import { reversedList } from "../plan/list.ts";
 import type { MergeOptions, RowBlock } from "./merge-points.ts";
@@ -24,7 +24,7 @@ const COMPARED = 2;
 export async function findFirstOrLastPoint(
   group: ResultGroup,
   options: FirstOrLastPointOptions,
-): Promise<CallSeries> {
+): Promise<CallResultSeries> {
   const { slot, isFirst, bounds, time } = options;
   const streams = isFirst === bounds.isAscending ? group.streams : reversedList(group.streams);
   const read = mergePoints(streams, {
@@ -43,7 +43,7 @@ export async function findFirstOrLastPoint(
       rows: [best.row],
     };
   }
-  return emptySeries;
+  return emptyCallResultSeries;
 }
 
 function bestOf(

@@ -7,7 +7,7 @@ import { interpolateValue } from "./call-series.ts";
 import {
   clampedWindowEnd,
   clampedWindowStart,
-  enclosingSpan,
+  enclosingWindow,
   valuesAfter,
   valuesBefore,
 } from "./timeline.ts";
@@ -99,7 +99,7 @@ export function restrictToActiveWindows(
       });
     },
     mayHave: (span) => alive.mayHave(span),
-    reach: async (span) => enclosingSpan(await line.reach(span), await alive.reach(span)),
+    reach: async (span) => enclosingWindow(await line.reach(span), await alive.reach(span)),
   };
 }
 

@@ -7,14 +7,14 @@ import type { PushedDownCall } from "../../point-shards.ts";
 import type { Accumulator } from "./accumulators.ts";
 import type { TimeBuckets } from "./buckets.ts";
 import type { PointStream } from "../plan/groups.ts";
-import type { List } from "../plan/list.ts";
+import type { RandomAccessList } from "../plan/list.ts";
 import { readPoints } from "./merge-points.ts";
 import type { Pacer } from "../plan/pacer.ts";
-import type { Points } from "../plan/points.ts";
+import type { QueryPointBatch } from "../plan/points.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
 /** An accumulator together with the index of the input column from which it reads values. */
-export interface SlotAccumulator {
+export interface ColumnAccumulator {
   readonly slot: number;
   readonly accumulator: Accumulator;
   /** The description of the call for shards, or undefined if it is not pushed down. */
@@ -27,7 +27,7 @@ export interface WindowScan {
   /** Whether the streams are merged by time, rather than read one after another. */
   readonly isByTime: boolean;
   readonly buckets: TimeBuckets;
-  readonly leaves: SlotAccumulator[];
+  readonly leaves: ColumnAccumulator[];
 }
 
 interface FoldOptions {
@@ -35,8 +35,8 @@ interface FoldOptions {
   readonly tieSlots: readonly number[];
 }
 
-export async function foldStreams(
-  streams: List<PointStream>,
+export async function accumulateStreams(
+  streams: RandomAccessList<PointStream>,
   scan: WindowScan,
   options: FoldOptions,
 ): Promise<void> {
@@ -47,12 +47,12 @@ export async function foldStreams(
     const source = stream.read(scan.bounds);
     if (Symbol.iterator in source) {
       for (const points of source) {
-        foldPoints(points, scan);
+        accumulatePoints(points, scan);
         if (pacer.isDue()) await pacer.pause();
       }
     } else {
       for await (const points of source) {
-        foldPoints(points, scan);
+        accumulatePoints(points, scan);
         if (pacer.isDue()) await pacer.pause();
       }
     }
@@ -60,8 +60,8 @@ export async function foldStreams(
   }
 }
 
-export function foldPoints(
-  points: Points,
+export function accumulatePoints(
+  points: QueryPointBatch,
   { buckets, leaves }: Pick<WindowScan, "buckets" | "leaves">,
 ): void {
   const slot = buckets.locate(points.startHour, points.firstOffset);
@@ -101,7 +101,11 @@ function endOfRun(offsets: Float64Array, from: number, end: number): number {
 }
 
 /** Aggregates a batch that lies within one window, using its summary where possible. */
-function foldWhole(points: Points, slot: number, leaves: readonly SlotAccumulator[]): void {
+function foldWhole(
+  points: QueryPointBatch,
+  slot: number,
+  leaves: readonly ColumnAccumulator[],
+): void {
   for (const leaf of leaves) {
     const summary = points.summary(leaf.slot);
     if (summary === "absent") continue;
@@ -113,7 +117,7 @@ function foldWhole(points: Points, slot: number, leaves: readonly SlotAccumulato
 }
 
 async function foldByTime(
-  streams: List<PointStream>,
+  streams: RandomAccessList<PointStream>,
   { bounds, buckets, leaves }: WindowScan,
   { pacer, tieSlots }: FoldOptions,
 ): Promise<void> {

@@ -6,7 +6,7 @@
 import type { BinOptions } from "../../functions/histogram.ts";
 import { histogramBinStart } from "../../functions/histogram.ts";
 import type { AccumulatorState } from "../../point-shards.ts";
-import type { Accumulator, AggregateResult, PointSpan } from "./accumulators.ts";
+import type { Accumulator, AggregateResult, ColumnRowRange } from "./accumulators.ts";
 import { hasValueAt, valueAt } from "../plan/points.ts";
 import { QueryError } from "../compile/query-error.ts";
 
@@ -32,7 +32,7 @@ export class HistogramAccumulator implements Accumulator {
     this.#held = 0;
   }
 
-  fold({ column, from, to, slot }: PointSpan): void {
+  fold({ column, from, to, slot }: ColumnRowRange): void {
     const counts = (this.#windows[slot] ??= new Map<number, number>());
     const before = counts.size;
     for (let i = from; i < to; i++) {

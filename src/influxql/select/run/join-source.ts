@@ -11,7 +11,7 @@ import type { SourceColumns } from "../plan/expand.ts";
 import type { ResultGroup } from "../plan/groups.ts";
 import type { JoinSide } from "./join-rows.ts";
 import { joinRows } from "./join-rows.ts";
-import type { List } from "../plan/list.ts";
+import type { RandomAccessList } from "../plan/list.ts";
 import { LazyList, mapList } from "../plan/list.ts";
 import type { PausableWork } from "../plan/pacer.ts";
 import type { Row } from "../plan/row-reader.ts";
@@ -75,7 +75,7 @@ export class JoinSource implements RowSource {
     this.#options = options;
   }
 
-  *planGroups(): PausableWork<List<RowGroup>> {
+  *planGroups(): PausableWork<RandomAccessList<RowGroup>> {
     const { type, memory } = this.#options;
     const isFirstOnly = type === "left" || type === "asof";
     const isWanted = (places: GroupIndexes): boolean => {
@@ -133,7 +133,7 @@ export class MergeSource implements RowSource {
     this.#memory = memory;
   }
 
-  *planGroups(): PausableWork<List<RowGroup>> {
+  *planGroups(): PausableWork<RandomAccessList<RowGroup>> {
     return mapList(yield* matchGroups(this.#sides, () => true, this.#memory), (matched) => ({
       name: mergedName,
       tags: matched.tags,
@@ -190,9 +190,9 @@ function* matchGroups(
   sides: readonly JoinInput[],
   isWanted: (places: GroupIndexes) => boolean,
   memory: MemoryAccount,
-): PausableWork<List<MatchedGroup>> {
+): PausableWork<RandomAccessList<MatchedGroup>> {
   const matched = new Map<string, (number | undefined)[]>();
-  const lists: List<ResultGroup>[] = [];
+  const lists: RandomAccessList<ResultGroup>[] = [];
   for (const [side, { run }] of sides.entries()) {
     const groups = yield* run.planGroups();
     lists.push(groups);

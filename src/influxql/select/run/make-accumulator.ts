@@ -15,7 +15,7 @@ import type { FieldValue } from "../../functions/point-function.ts";
 import type { Accumulator, AggregateResult, CollectedPoints, CollectMode } from "./accumulators.ts";
 import {
   SelectorAccumulator,
-  CollectAccumulator,
+  BufferingAccumulator,
   compareTimes,
   CountAccumulator,
   SpreadAccumulator,
@@ -82,7 +82,7 @@ export function partialResultKind(
 /** Creates the accumulator for a call. Returns undefined if it is not a per-window function. */
 export function makeAccumulator(call: Call, options: AccumulatorOptions): Accumulator | undefined {
   const accumulator = accumulatorOf(call, options);
-  if (accumulator instanceof CollectAccumulator) {
+  if (accumulator instanceof BufferingAccumulator) {
     accumulator.holdAtMost(options.heldMax, options.memory);
   }
   return accumulator;
@@ -128,7 +128,7 @@ function accumulatorOf(call: Call, options: AccumulatorOptions): Accumulator | u
       });
     }
     case "distinct":
-      return new CollectAccumulator("points by time", (all) => {
+      return new BufferingAccumulator("points by time", (all) => {
         return distinct(all, options.isAscending);
       });
     case "histogram":
@@ -141,7 +141,7 @@ function accumulatorOf(call: Call, options: AccumulatorOptions): Accumulator | u
         binsMax: options.heldMax,
       });
     case "sample":
-      return new CollectAccumulator("points by time", (all) =>
+      return new BufferingAccumulator("points by time", (all) =>
         sample(all, numberOf(call, 1), options.random),
       );
     case "top":
@@ -156,7 +156,7 @@ function collect(
   keeping: CollectMode,
   finish: (collected: CollectedPoints) => PausableWork<AggregateResult | undefined>,
 ): Accumulator {
-  return new CollectAccumulator(keeping, function* (collected) {
+  return new BufferingAccumulator(keeping, function* (collected) {
     const cell = yield* finish(collected);
     return cell === undefined ? [] : [cell];
   });
@@ -238,7 +238,7 @@ function* sample(
 function collectTop(call: Call, tagSlots: readonly number[] | undefined): Accumulator {
   const count = numberOf(call, call.args.length - 1);
   const sign = call.name === "top" ? -1 : 1;
-  return new CollectAccumulator("points by time", function* (all) {
+  return new BufferingAccumulator("points by time", function* (all) {
     const { values } = all;
     const byTime = yield* makeTimeComparator(all);
     const compare = (a: number, b: number): number =>

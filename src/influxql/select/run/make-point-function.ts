@@ -4,7 +4,7 @@ import type { Call } from "../../ast.ts";
 import { makeHoltWinters } from "../../functions/holt-winters.ts";
 import { makeIntegral } from "../../functions/integral.ts";
 import type { PointFunction } from "../../functions/point-function.ts";
-import type { WarmUp } from "../../functions/technical-analysis.ts";
+import type { IndicatorWarmUpMode } from "../../functions/technical-analysis.ts";
 import { isIndicator, makeIndicator } from "../../functions/technical-analysis.ts";
 import {
   makeCumulativeSum,
@@ -14,7 +14,7 @@ import {
   makeMovingAverage,
 } from "../../functions/transformations.ts";
 import { QueryError } from "../compile/query-error.ts";
-import type { TimeInterval } from "../compile/windows.ts";
+import type { GroupByInterval } from "../compile/windows.ts";
 import { windowOf } from "../compile/windows.ts";
 import { TimeWeightedFunction } from "../../functions/time-weighted.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
@@ -23,7 +23,7 @@ export interface PointFunctionOptions {
   readonly isAscending: boolean;
   readonly isInteger: boolean;
   readonly isUnsigned?: boolean;
-  readonly interval: TimeInterval | undefined;
+  readonly interval: GroupByInterval | undefined;
   /** The start of the time range, if the query specifies one. */
   readonly from: bigint | undefined;
   readonly bounds: TimeBounds;
@@ -90,7 +90,7 @@ function durationOf(call: Call): bigint | undefined {
   return arg?.kind === "duration" ? arg.ns : undefined;
 }
 
-function lengthOf(interval: TimeInterval | undefined): bigint {
+function lengthOf(interval: GroupByInterval | undefined): bigint {
   return interval === undefined || interval.ns === 0n ? SECOND_NS : interval.ns;
 }
 
@@ -100,7 +100,7 @@ function integerOf(call: Call, at: number): number | undefined {
 }
 
 /** Returns the warm-up type that the call specifies, or the indicator's default. */
-function warmUpOf(call: Call): WarmUp {
+function warmUpOf(call: Call): IndicatorWarmUpMode {
   const arg = call.args[3];
   if (arg?.kind === "string" && (arg.value === "simple" || arg.value === "none")) return arg.value;
   if (arg?.kind === "string") return "exponential";

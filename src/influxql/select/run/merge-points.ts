@@ -8,12 +8,12 @@ import type { EmitPoint } from "../../functions/point-function.ts";
 import { MemoryScope } from "../../memory-account.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { PointStream } from "../plan/groups.ts";
-import type { List } from "../plan/list.ts";
+import type { RandomAccessList } from "../plan/list.ts";
 import { indexesInStorageOrder } from "../plan/list.ts";
 import type { Pacer } from "../plan/pacer.ts";
 import { PagedCursors } from "../plan/paged-cursors.ts";
 import { hasValueAt, valueAt } from "../plan/points.ts";
-import type { Points } from "../plan/points.ts";
+import type { QueryPointBatch } from "../plan/points.ts";
 import type { CursorOptions, StreamCursors } from "../plan/stream-cursors.ts";
 import { OpenStreamCursors } from "../plan/stream-cursors.ts";
 import { StreamHeap } from "../plan/stream-heap.ts";
@@ -21,7 +21,7 @@ import type { TimeBounds } from "../compile/time-bounds.ts";
 
 /** A list of points from several batches. Entry i is row `rows[i]` of batch `points[i]`. */
 export interface RowBlock {
-  readonly points: Points[];
+  readonly points: QueryPointBatch[];
   readonly rows: number[];
 }
 
@@ -50,14 +50,14 @@ export interface MergeOptions extends CursorOptions {
  * Reads the points of a group. Streams are merged by time, or concatenated if they are unordered.
  */
 export function readPoints(
-  streams: List<PointStream>,
+  streams: RandomAccessList<PointStream>,
   options: MergeOptions,
 ): AsyncGenerator<RowBlock> {
   return areUnordered(streams) ? readSequentially(streams, options) : mergePoints(streams, options);
 }
 
 async function* readSequentially(
-  streams: List<PointStream>,
+  streams: RandomAccessList<PointStream>,
   options: MergeOptions,
 ): AsyncGenerator<RowBlock> {
   for (const stream of streams) yield* mergePoints([stream], options);
@@ -65,7 +65,7 @@ async function* readSequentially(
 
 /** Calls `take` with the time and value of each point that has a value in input column `slot`. */
 export async function readValues(
-  streams: List<PointStream>,
+  streams: RandomAccessList<PointStream>,
   { slot, bounds, pacer }: Pick<MergeOptions, "bounds" | "pacer"> & { readonly slot: number },
   take: EmitPoint,
 ): Promise<void> {
@@ -82,7 +82,7 @@ export async function readValues(
 
 /** Returns the first time of the first non-empty stream, or undefined if all streams are empty. */
 export async function firstTimeOfAnyStream(
-  streams: List<PointStream>,
+  streams: RandomAccessList<PointStream>,
   bounds: TimeBounds,
 ): Promise<bigint | undefined> {
   for (const stream of streams) {
@@ -93,13 +93,13 @@ export async function firstTimeOfAnyStream(
   return undefined;
 }
 
-function areUnordered(streams: List<PointStream>): boolean {
+function areUnordered(streams: RandomAccessList<PointStream>): boolean {
   for (const { isUnordered } of streams) if (!isUnordered) return false;
   return true;
 }
 
 export async function* mergePoints(
-  streams: List<PointStream>,
+  streams: RandomAccessList<PointStream>,
   options: MergeOptions,
 ): AsyncGenerator<RowBlock> {
   const { pacer, rowsWanted } = options;
@@ -130,7 +130,7 @@ export async function* mergePoints(
 
 /** Opens every stream at its first point. */
 async function openStreams(
-  streams: List<PointStream>,
+  streams: RandomAccessList<PointStream>,
   options: MergeOptions,
   memory: MemoryAccount,
 ): Promise<{ readonly heap: StreamHeap; readonly cursors: StreamCursors }> {

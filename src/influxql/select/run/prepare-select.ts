@@ -4,17 +4,17 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { Expression, Join, Measurement, Merge, SelectStatement, Source } from "../../ast.ts";
-import { selectAll } from "../../select-all.ts";
+import { buildSelectAll } from "../../select-all.ts";
 import { anyExpression } from "../../walk.ts";
 import type { CompiledSelect } from "../compile/compile.ts";
 import { compileSelect } from "../compile/compile.ts";
-import { compilePattern } from "../plan/evaluate.ts";
+import { compileCachedRegex } from "../plan/evaluate.ts";
 import type { JoinInput } from "./join-source.ts";
 import { JoinSource, MergeSource } from "./join-source.ts";
 import { planSelect } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { RowSource } from "../plan/row-source.ts";
-import type { RunSettings } from "./run-select.ts";
+import type { SelectRunSettings } from "./run-select.ts";
 import { SelectRun } from "./run-select.ts";
 import { emitPlanWarnings } from "../plan/plan-warnings.ts";
 import { SubquerySource } from "./subquery-source.ts";
@@ -22,7 +22,7 @@ import { SubquerySource } from "./subquery-source.ts";
 /** Prepares a SELECT for execution. `dimensions` are the GROUP BY tags of the enclosing query. */
 export function prepareSelect(
   compiled: CompiledSelect,
-  settings: RunSettings,
+  settings: SelectRunSettings,
   dimensions: readonly string[],
 ): SelectRun {
   const { context } = settings;
@@ -48,7 +48,7 @@ export function prepareSelect(
 }
 
 interface Scope {
-  readonly settings: RunSettings;
+  readonly settings: SelectRunSettings;
   /** The GROUP BY tags of the query that contains the join. */
   readonly outer: readonly string[];
 }
@@ -77,12 +77,12 @@ function prepareMerge(merge: Merge, compiled: CompiledSelect, scope: Scope): Row
 }
 
 /** Expands a regex source into one source, and thus one side, per matching measurement. */
-function namedSources(source: Source, { context }: RunSettings): Source[] {
+function namedSources(source: Source, { context }: SelectRunSettings): Source[] {
   if (source.kind !== "measurement" || source.regex === undefined) return [source];
   const database = source.database === "" ? context.database : source.database;
   const policy = source.policy === "" && source.database === "" ? context.policy : source.policy;
   const policyId = context.data.policyId(database, policy);
-  const pattern = compilePattern(source.regex.source);
+  const pattern = compileCachedRegex(source.regex.source);
   const named: Measurement[] = [];
   for (const name of context.data.measurementNames(policyId)) {
     if (pattern.test(name)) named.push({ ...source, name, regex: undefined });
@@ -92,7 +92,7 @@ function namedSources(source: Source, { context }: RunSettings): Source[] {
 
 function makeSide(source: Source, compiled: CompiledSelect, { settings, outer }: Scope): JoinInput {
   const statement: SelectStatement = {
-    ...selectAll([source]),
+    ...buildSelectAll([source]),
     dimensions: outer.map((name) => ({ kind: "reference", name, cast: undefined })),
   };
   const inner = compileSelect(statement, settings.context.now, compiled);

@@ -6,21 +6,21 @@ import type { SeriesView } from "../../../models/series/columns/series-scan.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type {
   RequestedSeries,
-  FoldRequest,
-  PartialResult,
+  PartialAggregateRequest,
+  PartialAggregate,
   AccumulatorState,
   ScanRequest,
   SerializedPoints,
   SeriesPage,
-  SeriesSource,
+  MeasurementReadSpec,
   PushedDownCall,
 } from "../../point-shards.ts";
-import { SeriesStreams } from "../plan/groups.ts";
+import { SeriesStreamFactory } from "../plan/groups.ts";
 import type { PacingContext, Pacer } from "../plan/pacer.ts";
-import type { Points } from "../plan/points.ts";
+import type { QueryPointBatch } from "../plan/points.ts";
 import { TimeBuckets } from "./buckets.ts";
-import { foldPoints } from "./fold-points.ts";
-import type { SlotAccumulator } from "./fold-points.ts";
+import { accumulatePoints } from "./fold-points.ts";
+import type { ColumnAccumulator } from "./fold-points.ts";
 import { makeAccumulator } from "./make-accumulator.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { serializePoints } from "./serialize-points.ts";
@@ -62,23 +62,23 @@ export async function scanSeries(
   return pages;
 }
 
-export async function foldGroups(
-  request: FoldRequest,
+export async function computePartialAggregates(
+  request: PartialAggregateRequest,
   { view, pacer, memory }: ShardReadContext,
-): Promise<PartialResult[]> {
+): Promise<PartialAggregate[]> {
   const reader = new CountingReader(request.sources, view);
   const buckets = new TimeBuckets(request.buckets);
   const leaves = request.calls.map((shared) => leafOf(shared, request, memory));
   const choosing = leaves.filter(({ shared }) => shared?.sends === "points");
   const saving = leaves.filter((leaf) => !choosing.includes(leaf));
-  const results: PartialResult[] = [];
+  const results: PartialAggregate[] = [];
   for (const group of request.groups) {
-    const origins = new WeakMap<Points, Origin>();
+    const origins = new WeakMap<QueryPointBatch, Origin>();
     let order = 0;
     for (const [place, asked] of group.entries()) {
       for (const points of reader.read(asked, request.buckets.bounds)) {
         if (choosing.length > 0) origins.set(points, { place, order: order++, rows: new Set() });
-        foldPoints(points, { buckets, leaves });
+        accumulatePoints(points, { buckets, leaves });
         if (pacer.isDue()) await pacer.pause();
       }
       if (pacer.isDue()) await pacer.pause();
@@ -97,9 +97,9 @@ export async function foldGroups(
 
 function leafOf(
   shared: PushedDownCall,
-  request: FoldRequest,
+  request: PartialAggregateRequest,
   memory: MemoryAccount,
-): SlotAccumulator {
+): ColumnAccumulator {
   const [inner] = shared.call.args;
   // For a nested call, accumulate the inner one: count(distinct(v)) needs the same points as
   // distinct(v).
@@ -129,11 +129,11 @@ interface Origin {
  * because a point that is chosen overall is also chosen on its own shard.
  */
 async function chosenOf(
-  leaves: readonly SlotAccumulator[],
-  { slots, origins }: { slots: readonly number[]; origins: WeakMap<Points, Origin> },
+  leaves: readonly ColumnAccumulator[],
+  { slots, origins }: { slots: readonly number[]; origins: WeakMap<QueryPointBatch, Origin> },
   pacer: Pacer<PacingContext>,
-): Promise<PartialResult["chosen"]> {
-  const chosen = new Map<Points, Origin>();
+): Promise<PartialAggregate["chosen"]> {
+  const chosen = new Map<QueryPointBatch, Origin>();
   for (const { accumulator } of leaves) {
     for (const slot of slots) {
       const results = accumulator.results(slot);
@@ -153,19 +153,19 @@ async function chosenOf(
 }
 
 class CountingReader {
-  readonly #streams: readonly SeriesStreams[];
+  readonly #streams: readonly SeriesStreamFactory[];
   #batches = 0;
   #points = 0;
 
-  constructor(sources: readonly SeriesSource[], view: SeriesView) {
+  constructor(sources: readonly MeasurementReadSpec[], view: SeriesView) {
     const countPoints = (count: number): void => {
       this.#batches++;
       this.#points += count;
     };
-    this.#streams = sources.map((source) => new SeriesStreams(source, { view, countPoints }));
+    this.#streams = sources.map((source) => new SeriesStreamFactory(source, { view, countPoints }));
   }
 
-  read([source, id, tags]: RequestedSeries, bounds: TimeBounds): Iterable<Points> {
+  read([source, id, tags]: RequestedSeries, bounds: TimeBounds): Iterable<QueryPointBatch> {
     return this.#streams[source]?.of(id, tags)?.read(bounds) ?? [];
   }
 

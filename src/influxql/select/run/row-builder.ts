@@ -8,15 +8,15 @@ import type { ColumnType } from "../../column-type.ts";
 import type { Value } from "../../result.ts";
 import { compileExpression } from "../plan/evaluate.ts";
 import type { CompiledExpression } from "../plan/evaluate.ts";
-import type { SelectPlan, ValueSlot } from "../plan/plan.ts";
+import type { SelectPlan, InputColumn } from "../plan/plan.ts";
 import { callKey } from "../plan/plan.ts";
 import { plainColumnFillValue } from "./call-series.ts";
-import type { Points } from "../plan/points.ts";
+import type { QueryPointBatch } from "../plan/points.ts";
 import { inferExpressionType } from "../compile/types.ts";
 
 /** The inputs of the current row. One object is reused for all rows of a group. */
 export interface RowState {
-  points: Points | undefined;
+  points: QueryPointBatch | undefined;
   row: number;
   /** The result of each call, in the order of the plan's calls. */
   values: Value[];
@@ -31,12 +31,12 @@ export function createRowState(): RowState {
 export class RowBuilder {
   readonly #columns: readonly CompiledExpression<RowState>[];
 
-  constructor(plan: SelectPlan, slots: readonly ValueSlot[]) {
+  constructor(plan: SelectPlan, slots: readonly InputColumn[]) {
     const places = new Map(plan.calls.map((call, place) => [callKey(call), place]));
     const resolve = (leaf: Reference | Call): CompiledExpression<RowState> => {
       const type = inferExpressionType(leaf, plan.typeOfReference);
       if (leaf.kind === "reference") {
-        const slot = slotOf(slots, leaf.name, type);
+        const slot = inputColumnIndex(slots, leaf.name, type);
         return { type, evaluate: plainColumn(slot, type, plan.compiled.statement.fill) };
       }
       const place = places.get(callKey(leaf)) ?? -1;
@@ -80,6 +80,10 @@ function finite(value: Value): Value {
   return typeof value === "number" && !Number.isFinite(value) ? null : value;
 }
 
-export function slotOf(slots: readonly ValueSlot[], name: string, type: ValueSlot["type"]): number {
+export function inputColumnIndex(
+  slots: readonly InputColumn[],
+  name: string,
+  type: InputColumn["type"],
+): number {
   return slots.findIndex((slot) => slot.name === name && slot.type === type);
 }

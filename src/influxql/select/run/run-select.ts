@@ -9,23 +9,27 @@ import { stableSortIndexes } from "../../functions/paused-sort.ts";
 import { functionTraitsOf, isTopOrBottom } from "../../functions/function-traits.ts";
 import type { SelectContext, Value } from "../../result.ts";
 import type { AggregateSettings } from "./aggregate.ts";
-import { Aggregation } from "./aggregate.ts";
-import type { CallSeries } from "./call-series.ts";
-import { missingValue } from "./call-series.ts";
+import { GroupAggregator } from "./aggregate.ts";
+import type { CallResultSeries } from "./call-series.ts";
+import { missingCallValue } from "./call-series.ts";
 import { checkArgumentTypes } from "../plan/check-types.ts";
-import { collectSlots, selectedSlots, tieBreakSlots } from "../plan/collect-slots.ts";
+import {
+  collectInputColumns,
+  selectedInputColumns,
+  tieBreakColumnIndexes,
+} from "../plan/collect-slots.ts";
 import type { ResultGroup } from "../plan/groups.ts";
 import { planGroups } from "../plan/groups.ts";
 import { limitSeries } from "../plan/limit-series.ts";
-import type { List } from "../plan/list.ts";
+import type { RandomAccessList } from "../plan/list.ts";
 import { mapList, selectByIndexes, reversedList } from "../plan/list.ts";
 import { readPoints, firstTimeOfAnyStream } from "./merge-points.ts";
 import type { Pacer, PausableWork } from "../plan/pacer.ts";
-import type { SelectPlan, ValueSlot } from "../plan/plan.ts";
+import type { SelectPlan, InputColumn } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
-import { RowBuilder, slotOf, createRowState } from "./row-builder.ts";
+import { RowBuilder, inputColumnIndex, createRowState } from "./row-builder.ts";
 import { RowFilter } from "./row-filter.ts";
-import { SeamlessCalls } from "./seamless-calls.ts";
+import { IncrementalAggregator } from "./seamless-calls.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { inferExpressionType } from "../compile/types.ts";
 import { windowOf } from "../compile/windows.ts";
@@ -34,7 +38,7 @@ import { ShardedGroups } from "./sharded-groups.ts";
 
 export type Rows = readonly (readonly Value[])[];
 
-export interface RunSettings {
+export interface SelectRunSettings {
   /** Whether points with equal times are returned in series order instead of InfluxDB's order. */
   readonly keepsSeriesOrder?: boolean;
   readonly context: SelectContext;
@@ -46,25 +50,25 @@ export interface RunSettings {
 
 export class SelectRun {
   readonly plan: SelectPlan;
-  readonly #settings: RunSettings;
-  readonly #slots: readonly ValueSlot[];
+  readonly #settings: SelectRunSettings;
+  readonly #slots: readonly InputColumn[];
   readonly #bounds: TimeBounds;
-  #aggregation: Aggregation | undefined;
-  #seamless: SeamlessCalls | undefined;
+  #aggregation: GroupAggregator | undefined;
+  #seamless: IncrementalAggregator | undefined;
   #builder: RowBuilder | undefined;
   #rawSlots: RawSlots | undefined;
   #shardedGroups: ShardedGroups | undefined;
 
-  constructor(plan: SelectPlan, settings: RunSettings) {
+  constructor(plan: SelectPlan, settings: SelectRunSettings) {
     this.plan = plan;
     this.#settings = settings;
-    this.#slots = collectSlots(plan);
+    this.#slots = collectInputColumns(plan);
     const { range, isAscending } = plan.compiled;
     this.#bounds = { from: range.from ?? TIME_MIN, to: range.to ?? TIME_MAX, isAscending };
   }
 
   /** Returns the groups in result order, or an empty list if the query cannot produce rows. */
-  *planGroups(): PausableWork<List<ResultGroup>> {
+  *planGroups(): PausableWork<RandomAccessList<ResultGroup>> {
     const groups = yield* this.#orderedGroups();
     const { context, countPoints, pacer } = this.#settings;
     const { shards } = context;
@@ -74,7 +78,7 @@ export class SelectRun {
     return this.#shardedGroups.groups;
   }
 
-  *#orderedGroups(): PausableWork<List<ResultGroup>> {
+  *#orderedGroups(): PausableWork<RandomAccessList<ResultGroup>> {
     const { plan } = this;
     const { context, countPoints, pacer } = this.#settings;
     const { statement, isRaw, hasPlainColumns, isAscending } = plan.compiled;
@@ -82,8 +86,13 @@ export class SelectRun {
     const { interval } = plan.compiled;
     const gapNs = context.seamless?.gapNs;
     if (!isRaw && interval !== undefined && gapNs !== undefined) {
-      this.#seamless = new SeamlessCalls({ ...this.#aggregateSettings(), interval, gapNs, pacer });
-    } else if (!isRaw) this.#aggregation = new Aggregation(this.#aggregateSettings());
+      this.#seamless = new IncrementalAggregator({
+        ...this.#aggregateSettings(),
+        interval,
+        gapNs,
+        pacer,
+      });
+    } else if (!isRaw) this.#aggregation = new GroupAggregator(this.#aggregateSettings());
     const groups = yield* planGroups(plan, {
       context,
       slots: this.#slots,
@@ -130,19 +139,19 @@ export class SelectRun {
       random,
       isSelector:
         only !== undefined && others.length === 0 && functionTraitsOf(only).kind === "selector",
-      tieSlots: tieBreakSlots(plan, this.#slots),
+      tieSlots: tieBreakColumnIndexes(plan, this.#slots),
       foldOnShards: isShared ? (group, scan) => this.#shardedGroups?.fold(group, scan) : undefined,
       slotOf: (call) => {
         const arg = inner(call).args[0];
         return arg?.kind === "reference"
-          ? slotOf(this.#slots, arg.name, plan.typeOfReference(arg))
+          ? inputColumnIndex(this.#slots, arg.name, plan.typeOfReference(arg))
           : -1;
       },
       tagSlotsOf: (call) => {
         if (!isTopOrBottom(call) || call.args.length < 3) return undefined;
         return call.args.slice(1, -1).flatMap((arg) => {
           if (arg.kind !== "reference" || plan.typeOfReference(arg) !== "tag") return [];
-          return [slotOf(this.#slots, arg.name, "tag")];
+          return [inputColumnIndex(this.#slots, arg.name, "tag")];
         });
       },
     };
@@ -214,7 +223,7 @@ export class SelectRun {
     }
   }
 
-  async #compute(group: ResultGroup, all: TimeBounds): Promise<readonly CallSeries[]> {
+  async #compute(group: ResultGroup, all: TimeBounds): Promise<readonly CallResultSeries[]> {
     const { pacer } = this.#settings;
     if (this.#seamless !== undefined) {
       if (pacer.isDue()) await pacer.pause();
@@ -223,7 +232,7 @@ export class SelectRun {
     const wanted = rowsWanted(this.plan.compiled.statement);
     if (wanted !== undefined) {
       for await (const bounds of this.#firstBounds(group, wanted)) {
-        const part = new Aggregation({ ...this.#aggregateSettings(), bounds });
+        const part = new GroupAggregator({ ...this.#aggregateSettings(), bounds });
         const found = await part.compute(group, pacer);
         if (found.some(({ times }) => times.length >= wanted)) return found;
       }
@@ -259,7 +268,7 @@ export class SelectRun {
   /**
    * Combines the results of the calls into rows, one for each time at which any call has a result.
    */
-  async *#joinCalls(series: readonly CallSeries[]): AsyncGenerator<Rows> {
+  async *#joinCalls(series: readonly CallResultSeries[]): AsyncGenerator<Rows> {
     const cells = series.reduce((sum, { times }) => sum + times.length, 0);
     const { memory } = this.#settings.context;
     memory.hold(cells * CELL_BYTES);
@@ -274,13 +283,13 @@ export class SelectRun {
     }
   }
 
-  *#joinedRows(series: readonly CallSeries[]): Generator<Rows> {
+  *#joinedRows(series: readonly CallResultSeries[]): Generator<Rows> {
     const { plan } = this;
     const builder = (this.#builder ??= new RowBuilder(plan, this.#slots));
     const state = createRowState();
     const { fill } = plan.compiled.statement;
     const missing = plan.calls.map((call) =>
-      missingValue(fill, inferExpressionType(call, plan.typeOfReference)),
+      missingCallValue(fill, inferExpressionType(call, plan.typeOfReference)),
     );
     // Apply fill(previous) here, unless `#seamless` computed the results and so has already filled
     // them.
@@ -293,7 +302,7 @@ export class SelectRun {
       if (time === undefined) break;
       state.points = undefined;
       for (let call = 0; call < series.length; call++) {
-        const { times, values, points, rows: ownRows } = series[call] as CallSeries;
+        const { times, values, points, rows: ownRows } = series[call] as CallResultSeries;
         const place = places[call] ?? 0;
         if (times[place] === time) {
           state.values[call] = values[place] ?? null;
@@ -333,7 +342,7 @@ function rowsWanted({ limit, offset, having, orderBy }: SelectStatement): number
 }
 
 function nextTime(
-  series: readonly CallSeries[],
+  series: readonly CallResultSeries[],
   places: readonly number[],
   isAscending: boolean,
 ): bigint | undefined {
@@ -356,13 +365,13 @@ interface RawSlots {
   readonly ties: readonly number[];
 }
 
-function rawSlots(slots: readonly ValueSlot[], plan: SelectPlan): RawSlots {
+function rawSlots(slots: readonly InputColumn[], plan: SelectPlan): RawSlots {
   // Exclude the input columns that only the WHERE condition reads, which come last.
-  const selected = slots.slice(0, selectedSlots(plan).length);
+  const selected = slots.slice(0, selectedInputColumns(plan).length);
   const driving = selected.flatMap((slot, index) =>
     slot.type === "tag" || slot.type === "unknown" ? [] : [index],
   );
-  return { driving, ties: tieBreakSlots(plan, slots) };
+  return { driving, ties: tieBreakColumnIndexes(plan, slots) };
 }
 
 /** Returns whether a call's result is independent of the order in which series are read. */
@@ -374,9 +383,9 @@ function isOrderless(call: Call): boolean {
 
 /** Applies ORDER BY on GROUP BY tags, which sorts the series rather than their rows. */
 function* orderByTags(
-  groups: List<ResultGroup>,
+  groups: RandomAccessList<ResultGroup>,
   { orderBy }: SelectStatement,
-): PausableWork<List<ResultGroup>> {
+): PausableWork<RandomAccessList<ResultGroup>> {
   let ordered = groups;
   for (const { name, isAscending } of orderBy.toReversed()) {
     if (name.toLowerCase() === "time") continue;
@@ -396,7 +405,7 @@ function* orderByTags(
 }
 
 /** Returns a counter that throws once more than `max` points were read. 0 means no limit. */
-export function pointCounter(max: number): (count: number) => void {
+export function createPointLimitCounter(max: number): (count: number) => void {
   let total = 0;
   return (count) => {
     total += count;

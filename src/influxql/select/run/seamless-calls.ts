@@ -1,7 +1,7 @@
 /**
  * Computes the calls of a SELECT for one group and time span, with the same results as a query over
  * all time (see seams.ts). Each call becomes a timeline. The innermost per-window aggregates are
- * computed together, by an Aggregation without FILL.
+ * computed together, by an GroupAggregator without FILL.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Call } from "../../ast.ts";
@@ -12,13 +12,13 @@ import type { Value } from "../../result.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { inferExpressionType } from "../compile/types.ts";
 import { windowOf } from "../compile/windows.ts";
-import type { TimeInterval, TimeWindow } from "../compile/windows.ts";
+import type { GroupByInterval, TimeWindow } from "../compile/windows.ts";
 import type { ResultGroup } from "../plan/groups.ts";
 import type { Pacer } from "../plan/pacer.ts";
-import { Aggregation, pointFunctionOf } from "./aggregate.ts";
+import { GroupAggregator, pointFunctionOf } from "./aggregate.ts";
 import type { AggregateSettings } from "./aggregate.ts";
-import { emptySeries, fillConstant } from "./call-series.ts";
-import type { CallSeries } from "./call-series.ts";
+import { emptyCallResultSeries, fillConstant } from "./call-series.ts";
+import type { CallResultSeries } from "./call-series.ts";
 import {
   filledLinearly,
   filledWithConstant,
@@ -26,7 +26,7 @@ import {
   restrictToActiveWindows,
 } from "./filled-timeline.ts";
 import { readValues, firstTimeOfAnyStream } from "./merge-points.ts";
-import { cacheAroundSpan, enclosingSpan } from "./timeline.ts";
+import { cacheAroundTimeSpan, enclosingWindow } from "./timeline.ts";
 import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
 import { transformTimeline } from "./transformed-timeline.ts";
 
@@ -36,8 +36,8 @@ import { transformTimeline } from "./transformed-timeline.ts";
  */
 const AGGREGATIONS_MAX = 64;
 
-export interface SeamlessSettings extends AggregateSettings {
-  readonly interval: TimeInterval;
+export interface IncrementalAggregatorSettings extends AggregateSettings {
+  readonly interval: GroupByInterval;
   readonly gapNs: bigint;
   readonly pacer: Pacer;
 }
@@ -48,17 +48,17 @@ interface GroupReads {
   /** The requested time span. */
   readonly wanted: TimeWindow;
   /** The cached results of the per-window aggregates, keyed by time span. */
-  readonly windows: Map<string, Promise<readonly CallSeries[]>>;
+  readonly windows: Map<string, Promise<readonly CallResultSeries[]>>;
 }
 
-export class SeamlessCalls {
-  readonly #settings: SeamlessSettings;
+export class IncrementalAggregator {
+  readonly #settings: IncrementalAggregatorSettings;
   readonly #scope: TimelineScope;
   /** The innermost per-window aggregate of each call that has one. */
   readonly #leaves: readonly Call[];
-  readonly #aggregations = new Map<string, Aggregation>();
+  readonly #aggregations = new Map<string, GroupAggregator>();
 
-  constructor(settings: SeamlessSettings) {
+  constructor(settings: IncrementalAggregatorSettings) {
     const { plan, interval, gapNs, pacer, bounds } = settings;
     this.#settings = settings;
     this.#scope = { interval, gapNs, pacer, range: this.#windowsOf(bounds) };
@@ -66,13 +66,13 @@ export class SeamlessCalls {
   }
 
   /** Returns the results of the plan's calls for the windows within the bounds. */
-  async compute(group: ResultGroup, bounds: TimeBounds): Promise<CallSeries[]> {
+  async compute(group: ResultGroup, bounds: TimeBounds): Promise<CallResultSeries[]> {
     const span = this.#windowsOf(bounds);
-    const results: CallSeries[] = [];
+    const results: CallResultSeries[] = [];
     for (const line of this.#timelines(group, span)) {
       const values: TimedValue[] = [];
       if (await line.mayHave(span)) await line.read(span, (value) => values.push(value));
-      results.push(values.length === 0 ? emptySeries : seriesOf(values));
+      results.push(values.length === 0 ? emptyCallResultSeries : seriesOf(values));
     }
     return results;
   }
@@ -82,7 +82,7 @@ export class SeamlessCalls {
     const span = this.#windowsOf(bounds);
     let all = span;
     for (const line of this.#timelines(group, span))
-      all = enclosingSpan(all, await line.reach(span));
+      all = enclosingWindow(all, await line.reach(span));
     return all;
   }
 
@@ -135,8 +135,10 @@ export class SeamlessCalls {
   }
 
   #aggregateTimeline(leaf: Call, reads: GroupReads): Timeline {
-    const resultsIn = async (span: TimeWindow): Promise<CallSeries> => {
-      return (await this.#aggregate(span, reads))[this.#leaves.indexOf(leaf)] ?? emptySeries;
+    const resultsIn = async (span: TimeWindow): Promise<CallResultSeries> => {
+      return (
+        (await this.#aggregate(span, reads))[this.#leaves.indexOf(leaf)] ?? emptyCallResultSeries
+      );
     };
     return {
       read: async (span, take) => {
@@ -165,7 +167,7 @@ export class SeamlessCalls {
       mayHave: (span) => this.#mayHavePoints(group, span),
       reach: async (span) => span,
     };
-    return cacheAroundSpan(line, wanted, this.#scope);
+    return cacheAroundTimeSpan(line, wanted, this.#scope);
   }
 
   async #mayHavePoints(group: ResultGroup, span: TimeWindow): Promise<boolean> {
@@ -175,7 +177,10 @@ export class SeamlessCalls {
     return (await firstTimeOfAnyStream(group.streams, this.#boundsOf(span))) !== undefined;
   }
 
-  #aggregate(span: TimeWindow, { group, windows }: GroupReads): Promise<readonly CallSeries[]> {
+  #aggregate(
+    span: TimeWindow,
+    { group, windows }: GroupReads,
+  ): Promise<readonly CallResultSeries[]> {
     const key = `${span.start} ${span.end}`;
     return getOrCreate(windows, key, () => {
       const aggregation = this.#aggregations.get(key) ?? this.#addAggregation(key, span);
@@ -183,8 +188,8 @@ export class SeamlessCalls {
     });
   }
 
-  #addAggregation(key: string, span: TimeWindow): Aggregation {
-    const aggregation = new Aggregation({
+  #addAggregation(key: string, span: TimeWindow): GroupAggregator {
+    const aggregation = new GroupAggregator({
       ...this.#settings,
       plan: { ...this.#settings.plan, calls: this.#leaves },
       fill: { mode: "none" },
@@ -211,7 +216,7 @@ function leafOf(call: Call): Call | undefined {
   return inner?.kind === "call" ? leafOf(inner) : undefined;
 }
 
-function seriesOf(values: readonly TimedValue[]): CallSeries {
+function seriesOf(values: readonly TimedValue[]): CallResultSeries {
   return {
     times: values.map(({ time }) => time),
     values: values.map(({ value }) => value),

@@ -3,11 +3,11 @@ import type { Column } from "../../../models/series/columns/column.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { SerializedPoints } from "../../point-shards.ts";
 import type { Tags } from "../../select-data.ts";
-import { bindingForCopies, Points, selectRows } from "../plan/points.ts";
-import type { SlotBinding } from "../plan/points.ts";
+import { bindingForCopiedPoints, QueryPointBatch, selectRows } from "../plan/points.ts";
+import type { InputColumnBinding } from "../plan/points.ts";
 
 /** Serializes all points of a batch, or only the given rows, which must be ascending. */
-export function serializePoints(points: Points, rows?: Uint32Array): SerializedPoints {
+export function serializePoints(points: QueryPointBatch, rows?: Uint32Array): SerializedPoints {
   const { startHour, offsets, binding } = points;
   const columns = binding.slots.map((_, slot) => {
     const column = points.column(slot);
@@ -19,10 +19,10 @@ export function serializePoints(points: Points, rows?: Uint32Array): SerializedP
 
 export function deserializePoints(
   sent: SerializedPoints,
-  binding: SlotBinding,
+  binding: InputColumnBinding,
   tags: Tags,
-): Points {
-  return new Points(new ReceivedBatch(sent), bindingForCopies(binding), tags);
+): QueryPointBatch {
+  return new QueryPointBatch(new ReceivedBatch(sent), bindingForCopiedPoints(binding), tags);
 }
 
 class ReceivedBatch implements PointBatch {

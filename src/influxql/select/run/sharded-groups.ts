@@ -6,21 +6,21 @@ import { must } from "../../../base/assert.ts";
 import { upperBound } from "../../../models/series/points/bounds.ts";
 import type {
   RequestedSeries,
-  PartialResult,
+  PartialAggregate,
   PointShards,
   SeriesPage,
-  SeriesSource,
+  MeasurementReadSpec,
   PushedDownCall,
 } from "../../point-shards.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { windowCount } from "../compile/windows.ts";
 import type { ResultGroup, PointStream } from "../plan/groups.ts";
 import { LazyList } from "../plan/list.ts";
-import type { List } from "../plan/list.ts";
+import type { RandomAccessList } from "../plan/list.ts";
 import type { Pacer, PausableWork } from "../plan/pacer.ts";
 import { callKey } from "../plan/plan.ts";
-import type { Points } from "../plan/points.ts";
-import { foldPoints } from "./fold-points.ts";
+import type { QueryPointBatch } from "../plan/points.ts";
+import { accumulatePoints } from "./fold-points.ts";
 import type { WindowScan } from "./fold-points.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import type { ItemRange, ReadAheadRequest } from "./read-ahead.ts";
@@ -47,13 +47,13 @@ export interface ShardedGroupsSettings {
 
 /** A shard's partial result for a group, and the indexes of the streams that it covers. */
 interface ShardPart {
-  readonly result: PartialResult;
+  readonly result: PartialAggregate;
   readonly places: readonly number[];
 }
 
 export class ShardedGroups {
-  readonly groups: List<ResultGroup>;
-  readonly #planned: List<ResultGroup>;
+  readonly groups: RandomAccessList<ResultGroup>;
+  readonly #planned: RandomAccessList<ResultGroup>;
   /** The number of each group's first stream, counted across all groups, followed by the total. */
   readonly #starts: Float64Array;
   readonly #settings: ShardedGroupsSettings;
@@ -65,7 +65,7 @@ export class ShardedGroups {
   >();
 
   private constructor(
-    planned: List<ResultGroup>,
+    planned: RandomAccessList<ResultGroup>,
     starts: Float64Array,
     settings: ShardedGroupsSettings,
   ) {
@@ -78,7 +78,7 @@ export class ShardedGroups {
   }
 
   static *of(
-    groups: List<ResultGroup>,
+    groups: RandomAccessList<ResultGroup>,
     settings: ShardedGroupsSettings,
   ): PausableWork<ShardedGroups> {
     const starts = new Float64Array(groups.length + 1);
@@ -89,7 +89,9 @@ export class ShardedGroups {
     return new ShardedGroups(groups, starts, settings);
   }
 
-  /** Works like foldStreams() on the shards. Returns undefined if a function needs all points. */
+  /**
+   * Works like accumulateStreams() on the shards. Returns undefined if a function needs all points.
+   */
   fold({ place = 0, streams }: ResultGroup, scan: WindowScan): Promise<void> | undefined {
     const calls = scan.leaves.flatMap(({ shared }) => shared ?? []);
     if (calls.length < scan.leaves.length) return undefined;
@@ -168,7 +170,7 @@ export class ShardedGroups {
     stream: PointStream,
     bounds: TimeBounds,
     { at, group }: { readonly at: number; readonly group: ItemRange },
-  ): AsyncGenerator<Points> {
+  ): AsyncGenerator<QueryPointBatch> {
     const { binding } = must(stream.series);
     const allPoints = PAGE_VALUES / (binding.slots.length + 1);
     // Divide the budget among the group's streams, since all of them may be open at once.
@@ -232,9 +234,9 @@ interface RequestedGroups {
 
 /** Collects and numbers the distinct sources of one request. */
 class Sources {
-  readonly #places = new Map<SeriesSource, number>();
+  readonly #places = new Map<MeasurementReadSpec, number>();
 
-  get all(): SeriesSource[] {
+  get all(): MeasurementReadSpec[] {
     return [...this.#places.keys()];
   }
 
@@ -248,7 +250,7 @@ class Sources {
 
 function* mergeParts(
   parts: readonly ShardPart[],
-  streams: List<PointStream>,
+  streams: RandomAccessList<PointStream>,
   { buckets, leaves }: WindowScan,
 ): PausableWork<void> {
   for (const { result } of parts) {
@@ -267,7 +269,7 @@ function* mergeParts(
   // Process the candidates in stream order, which breaks ties between equal points.
   for (const [place, sent] of chosen.sort(([a], [b]) => a - b)) {
     const { series, tags } = must(streams.at(place));
-    foldPoints(deserializePoints(sent, must(series).binding, tags), choosing);
+    accumulatePoints(deserializePoints(sent, must(series).binding, tags), choosing);
     yield;
   }
 }

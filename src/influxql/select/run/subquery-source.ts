@@ -10,10 +10,10 @@ import { functionTraitsOf } from "../../functions/function-traits.ts";
 import type { Value } from "../../result.ts";
 import type { SourceColumns } from "../plan/expand.ts";
 import { higherPrecedenceType } from "../compile/types.ts";
-import { fieldName } from "../compile/column-names.ts";
+import { selectedColumnName } from "../compile/column-names.ts";
 import type { RowGroup, RowSource } from "../plan/row-source.ts";
-import { selectedSlots, tieBreakSlots } from "../plan/collect-slots.ts";
-import type { List } from "../plan/list.ts";
+import { selectedInputColumns, tieBreakColumnIndexes } from "../plan/collect-slots.ts";
+import type { RandomAccessList } from "../plan/list.ts";
 import { mapList } from "../plan/list.ts";
 import type { PausableWork } from "../plan/pacer.ts";
 import type { SelectPlan } from "../plan/plan.ts";
@@ -31,16 +31,16 @@ export class SubquerySource implements RowSource {
     const fields = new Map<string, ColumnType>();
     for (const [i, field] of plan.fields.entries()) {
       const type = plan.types[i + 1] ?? "unknown";
-      const name = fieldName(field);
+      const name = selectedColumnName(field);
       if (type !== "unknown")
         fields.set(name, higherPrecedenceType(type, fields.get(name) ?? "unknown"));
     }
     this.columns = { fields, tags: new Set(plan.dimensions) };
-    this.columnNames = plan.fields.map(fieldName);
+    this.columnNames = plan.fields.map(selectedColumnName);
     this.#run = run;
   }
 
-  *planGroups(): PausableWork<List<RowGroup>> {
+  *planGroups(): PausableWork<RandomAccessList<RowGroup>> {
     const run = this.#run;
     const { compiled, calls, types } = run.plan;
     const tieColumns = compiled.isRaw ? tieColumnsOf(run.plan) : undefined;
@@ -61,13 +61,13 @@ export class SubquerySource implements RowSource {
 
 /** Returns the subquery's tie-breaking columns, under the names that the outer query sees. */
 function tieColumnsOf(plan: SelectPlan): string[] {
-  const slots = selectedSlots(plan);
-  return tieBreakSlots(plan, slots).flatMap((slot) => {
+  const slots = selectedInputColumns(plan);
+  return tieBreakColumnIndexes(plan, slots).flatMap((slot) => {
     const name = slots[slot]?.name;
     const field = plan.fields.find(({ expression }) => {
       return expression.kind === "reference" && expression.name === name;
     });
-    return field === undefined ? [] : [fieldName(field)];
+    return field === undefined ? [] : [selectedColumnName(field)];
   });
 }
 

@@ -8,13 +8,13 @@
  */
 import type { FieldValue } from "../../functions/point-function.ts";
 import { maxWindowLengthNs, windowOf } from "../compile/windows.ts";
-import type { TimeInterval, TimeWindow } from "../compile/windows.ts";
+import type { GroupByInterval, TimeWindow } from "../compile/windows.ts";
 import type { Pacer } from "../plan/pacer.ts";
-import type { Points } from "../plan/points.ts";
+import type { QueryPointBatch } from "../plan/points.ts";
 
 /** The factor by which the range grows in each round of the search for a neighboring value. */
 const GROWTH = 4n;
-/** The maximum numbers of windows and of values that cacheAroundSpan() caches. */
+/** The maximum numbers of windows and of values that cacheAroundTimeSpan() caches. */
 const AROUND_WINDOWS_MAX = 4n;
 const AROUND_VALUES_MAX = 10_000;
 
@@ -22,7 +22,7 @@ export interface TimedValue {
   readonly time: bigint;
   readonly value: FieldValue;
   /** The batch and row of the point that a selector chose. */
-  readonly points?: Points | undefined;
+  readonly points?: QueryPointBatch | undefined;
   readonly row?: number | undefined;
 }
 
@@ -36,7 +36,7 @@ export interface Timeline {
 }
 
 export interface TimelineScope {
-  readonly interval: TimeInterval;
+  readonly interval: GroupByInterval;
   /** The maximum gap. Values that are further apart do not affect each other. */
   readonly gapNs: bigint;
   /** The windows that the query may read. */
@@ -105,7 +105,11 @@ export async function valuesAfter(
  * Wraps a timeline so that a short time span and its adjacent windows are fetched in one read. With
  * many small series, the number of reads dominates the cost.
  */
-export function cacheAroundSpan(line: Timeline, span: TimeWindow, scope: TimelineScope): Timeline {
+export function cacheAroundTimeSpan(
+  line: Timeline,
+  span: TimeWindow,
+  scope: TimelineScope,
+): Timeline {
   if (span.end - span.start > AROUND_WINDOWS_MAX * maxWindowLengthNs(scope.interval)) return line;
   const around = {
     start: clampedWindowStart(span.start - 1n, scope),
@@ -145,7 +149,7 @@ export function clampedWindowEnd(time: bigint, { interval, range }: TimelineScop
   return time >= range.end ? range.end : windowOf(interval, time).end;
 }
 
-export function enclosingSpan(a: TimeWindow, b: TimeWindow): TimeWindow {
+export function enclosingWindow(a: TimeWindow, b: TimeWindow): TimeWindow {
   return { start: a.start < b.start ? a.start : b.start, end: a.end > b.end ? a.end : b.end };
 }
 

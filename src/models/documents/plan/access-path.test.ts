@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
-import { IndexRules } from "../bucket-rules.ts";
+import { CompiledIndex } from "../bucket-rules.ts";
 import type { Bucket, Index } from "../bucket.ts";
 import { defaultBucketSettings } from "../catalog.ts";
 import { defineIndex } from "../define-index.ts";
 import type { IndexDefinition } from "../define-index.ts";
-import { indexPaths } from "./access-path.ts";
+import { indexAccessPaths } from "./access-path.ts";
 import { conditionsOf } from "./conditions.ts";
 
 const place = { id: 1, namespaceId: 0, name: "b", uuid: Buffer.alloc(16) };
@@ -18,10 +18,10 @@ const bucket: Bucket = { ...place, ...state };
 function pathOf(key: object, filter: object, more: Partial<IndexDefinition & Index> = {}): string {
   const defined = defineIndex(bucket, { key: documentOf({ ...key }), ...more });
   assert.ok(defined);
-  const rules = new IndexRules({ ...defined, id: 1, state: "ready", ...more } as Index);
+  const rules = new CompiledIndex({ ...defined, id: 1, state: "ready", ...more } as Index);
   const conditions = conditionsOf(compileFilter(documentOf({ ...filter }), { now: 0 }).node);
   const wanted = { conditions, sort: undefined, collation: undefined, hasLongIds: false };
-  const [path] = indexPaths(rules, wanted);
+  const [path] = indexAccessPaths(rules, wanted);
   if (path === undefined) return "none";
   return `${path.pointFields}/${path.boundFields} ${path.ranges.length}`;
 }

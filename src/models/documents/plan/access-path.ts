@@ -11,13 +11,13 @@ import { countWork } from "../../../base/work-meter.ts";
 import { areEqual } from "../../../bson/compare.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
-import type { IndexRules } from "../bucket-rules.ts";
+import type { CompiledIndex } from "../bucket-rules.ts";
 import type { IndexField } from "../bucket.ts";
-import { TRUNCATED_FIELDS_BYTES, TRUNCATED_ID_BYTES } from "../rows.ts";
+import { INDEX_KEY_KEPT_PREFIX_BYTES, ID_KEY_KEPT_PREFIX_BYTES } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import type { Condition, Conditions } from "./conditions.ts";
-import { scanDirectionForSort, sortPartsOf } from "./entry-order.ts";
-import type { ScanDirection, SortPart } from "./entry-order.ts";
+import { scanDirectionForSort, locateSortFields } from "./entry-order.ts";
+import type { ScanDirection, SortFieldPosition } from "./entry-order.ts";
 import { indexBoundsOf, keyTestOf } from "./field-bounds.ts";
 import type { FieldBounds, IndexBounds, CollationRules } from "./field-bounds.ts";
 import { impliesPartialFilter } from "./implies.ts";
@@ -26,7 +26,7 @@ import {
   toDescendingRanges,
   includesMissing,
   mergeRanges,
-  RANGE_WORK,
+  WORK_UNITS_PER_RANGE,
 } from "./key-ranges.ts";
 
 /**
@@ -49,7 +49,7 @@ export interface EntryCheck {
 
 export interface AccessPath {
   /** The index to scan, or undefined to scan the documents in _id order. */
-  readonly rules: IndexRules | undefined;
+  readonly rules: CompiledIndex | undefined;
   /** The fields of an entry: the indexed fields followed by _id. */
   readonly fields: readonly IndexField[];
   /** The sorted key ranges to scan, without the index's row prefix. */
@@ -68,7 +68,7 @@ export interface AccessPath {
   /** Whether every document found is known to match, so that counting reads no documents. */
   readonly isCovered: boolean;
   /** The positions of the sort fields in an entry, or undefined if entries lack a sort field. */
-  readonly sortParts: readonly SortPart[] | undefined;
+  readonly sortParts: readonly SortFieldPosition[] | undefined;
   /** The scan direction that yields the entries in sort order, if there is one. */
   readonly order: ScanDirection | undefined;
   /** The scan direction that yields sort order within each individual range, if there is one. */
@@ -91,12 +91,15 @@ export interface QueryRequirements {
 }
 
 /** Returns the access path that scans the documents in _id order. */
-export function primaryPath(wanted: QueryRequirements): AccessPath {
+export function primaryAccessPath(wanted: QueryRequirements): AccessPath {
   return pathWithin([idBoundsOf(wanted)], undefined, wanted);
 }
 
 /** Returns the access paths through an index, or none if it may omit matching documents. */
-export function indexPaths(rules: IndexRules, wanted: QueryRequirements): readonly AccessPath[] {
+export function indexAccessPaths(
+  rules: CompiledIndex,
+  wanted: QueryRequirements,
+): readonly AccessPath[] {
   if (!indexHasAllMatches(rules, wanted)) return [];
   const { fields, isSparse } = rules.index;
   const { conditions, collation, isHinted = false } = wanted;
@@ -108,7 +111,7 @@ export function indexPaths(rules: IndexRules, wanted: QueryRequirements): readon
 }
 
 /** Returns whether the index is usable and its partial filter excludes no matching document. */
-export function indexHasAllMatches(rules: IndexRules, wanted: QueryRequirements): boolean {
+export function indexHasAllMatches(rules: CompiledIndex, wanted: QueryRequirements): boolean {
   const { state, isHidden, partialFilter } = rules.index;
   if (state !== "ready" || isHidden) return false;
   if (wanted.isHinted === true || partialFilter === undefined) return true;
@@ -145,14 +148,14 @@ function demandsValue(
 
 function pathWithin(
   bounds: IndexBounds,
-  rules: IndexRules | undefined,
+  rules: CompiledIndex | undefined,
   wanted: QueryRequirements,
 ): AccessPath {
   const { conditions, sort, collation, hasLongIds } = wanted;
   countWork(PATH_WORK + conditions.all.length);
   const fields = rules === undefined ? [idField] : [...rules.index.fields, idField];
   const hasLongKeys = rules === undefined ? hasLongIds : rules.index.hasLongKeys;
-  const bytesMax = rules === undefined ? TRUNCATED_ID_BYTES : TRUNCATED_FIELDS_BYTES;
+  const bytesMax = rules === undefined ? ID_KEY_KEPT_PREFIX_BYTES : INDEX_KEY_KEPT_PREFIX_BYTES;
   const usable = rules === undefined ? 1 : fields.length - 1;
   const { ranges, boundFields, pointFields } = rangesOf(fields.slice(0, usable), bounds);
   const isCut = ranges.some(({ start, end }) => start.length > bytesMax || end.length > bytesMax);
@@ -166,7 +169,7 @@ function pathWithin(
   const bounding = bounds.slice(0, boundFields).flatMap((own) => own?.conditions ?? []);
   const isSortable = sort !== undefined && !isCollated && !hasLongKeys;
   const sortParts = isSortable
-    ? sortPartsOf(hasLongIds ? fields.slice(0, usable) : fields, bounds, sort)
+    ? locateSortFields(hasLongIds ? fields.slice(0, usable) : fields, bounds, sort)
     : undefined;
   const isFixed = (at: number): boolean => {
     const keys = bounds[at]?.keys;
@@ -213,7 +216,7 @@ function rangesOf(
     const own = field.isDescending ? toDescendingRanges(keys) : keys.ranges;
     const count = ranges.length * own.length;
     if (count > Math.max(RANGES_MAX, ranges.length, own.length)) break;
-    countWork(RANGE_WORK * count);
+    countWork(WORK_UNITS_PER_RANGE * count);
     ranges = boundFields++ === 0 ? own : combine(ranges, own);
     if (!keys.arePoints) return { ranges, boundFields, pointFields: boundFields - 1 };
   }

@@ -3,7 +3,7 @@ import type { Steps } from "../../../mql/steps.ts";
 import type { Bucket } from "../bucket.ts";
 import { cappedLimits, idsInInsertionOrder } from "../capped.ts";
 import { documentsByIdKeys } from "./scan.ts";
-import type { ReadPlan, Scan } from "./scan.ts";
+import type { ReadPlan, ScanContext } from "./scan.ts";
 
 export interface UnsortedRead {
   readonly bucket: Bucket;
@@ -16,9 +16,9 @@ export interface UnsortedRead {
  * Returns the documents in insertion order, or undefined if the plan's order applies. As in
  * MongoDB, a plan that uses an index, including the _id index, keeps the order of that index.
  */
-export function cappedScan(
+export function tryCappedScan(
   { bucket, read, hint }: UnsortedRead,
-  scan: Scan,
+  scan: ScanContext,
 ): Steps<Buffer> | undefined {
   if (read.kind !== "path" || read.path.rules !== undefined) return undefined;
   const isNatural = hint === undefined ? read.path.boundFields === 0 : hint === "$natural";

@@ -11,16 +11,16 @@ import type { Collation } from "../../../mql/collation.ts";
 import { isLargeValue } from "../../../mql/large-values.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
-import { bucketRulesOf } from "../bucket-rules.ts";
+import { compiledBucketOf } from "../bucket-rules.ts";
 import type { Bucket } from "../bucket.ts";
 import { ID_KEY_BYTES_MAX, shortenKey } from "../rows.ts";
-import { indexPaths, primaryPath } from "./access-path.ts";
+import { indexAccessPaths, primaryAccessPath } from "./access-path.ts";
 import type { AccessPath, QueryRequirements } from "./access-path.ts";
 import { conditionsOf } from "./conditions.ts";
 import { compareAccessPaths, SourceFinder, sourceOfAccessPath } from "./find-sources.ts";
-import { nearPlan } from "./near-plan.ts";
+import { planNearQuery } from "./near-plan.ts";
 import type { ReadPlan } from "./scan.ts";
-import { searchPaths } from "./search-paths.ts";
+import { textAndGeoAccessPaths } from "./search-paths.ts";
 import { hasSortKeys, isCovered, isInSortOrder } from "./source.ts";
 import type { CandidateSource } from "./source.ts";
 
@@ -76,14 +76,15 @@ export function choosePlan(request: PlanRequest): Plan {
   const finder = new SourceFinder(bucket, context);
   const sourcesOf = (own: QueryRequirements): CandidateSource[] =>
     finder.sourcesOf(own).slice(0, SOURCES_MAX);
-  const near = request.isByDistance && nearPlan(bucketRulesOf(bucket).searches, wanted, sourcesOf);
+  const near =
+    request.isByDistance && planNearQuery(compiledBucketOf(bucket).searches, wanted, sourcesOf);
   if (near) return { read: near, isSorted: true };
   const sources = sourcesOf(wanted);
   const best = sources.find((source) => isBest(source, wanted, request));
   if (best !== undefined) return planOf(best);
   const ordered = sort && !sources.some(isInSortOrder) ? orderedPath(request, wanted) : undefined;
   const [first] = sources;
-  if (first === undefined) return planOf(sourceOfAccessPath(ordered ?? primaryPath(wanted)));
+  if (first === undefined) return planOf(sourceOfAccessPath(ordered ?? primaryAccessPath(wanted)));
   const hasLimit = request.limit !== undefined;
   const inOrder = hasLimit ? ordered : undefined;
   const sortsEntries =
@@ -117,17 +118,22 @@ function hintedPlan(request: PlanRequest, wanted: QueryRequirements): Plan {
   const { bucket, hint, isReversed } = request;
   if (hint === "$natural") {
     const order = isReversed === true ? "reverse" : undefined;
-    return { read: { kind: "path", path: { ...primaryPath(wanted), order } }, isSorted: false };
+    return {
+      read: { kind: "path", path: { ...primaryAccessPath(wanted), order } },
+      isSorted: false,
+    };
   }
-  const rules = bucketRulesOf(bucket).indexes.find(({ index }) => index.name === hint);
-  const searches = bucketRulesOf(bucket).searches.filter(({ index }) => index.name === hint);
-  const near = request.isByDistance && nearPlan(searches, wanted, () => []);
+  const rules = compiledBucketOf(bucket).indexes.find(({ index }) => index.name === hint);
+  const searches = compiledBucketOf(bucket).searches.filter(({ index }) => index.name === hint);
+  const near = request.isByDistance && planNearQuery(searches, wanted, () => []);
   if (near) return { read: near, isSorted: true };
   const [path] =
     rules === undefined
-      ? searchPaths(searches, wanted)
-      : indexPaths(rules, wanted).toSorted(compareAccessPaths);
-  return planOf(sourceOfAccessPath(path ?? { ...primaryPath(wanted), isHinted: hint === "_id_" }));
+      ? textAndGeoAccessPaths(searches, wanted)
+      : indexAccessPaths(rules, wanted).toSorted(compareAccessPaths);
+  return planOf(
+    sourceOfAccessPath(path ?? { ...primaryAccessPath(wanted), isHinted: hint === "_id_" }),
+  );
 }
 
 /** Returns whether the source is so good that no other source needs to be tried. */
@@ -151,14 +157,14 @@ function isBest(
 
 /** Returns an access path that yields all documents in sort order, if one is worth using. */
 function orderedPath(request: PlanRequest, wanted: QueryRequirements): AccessPath | undefined {
-  const primary = primaryPath(wanted);
+  const primary = primaryAccessPath(wanted);
   if (primary.order !== undefined) return primary;
   // Without a limit, a full scan rejects non-matching documents faster than an index scan.
   if (request.limit === undefined && request.filter.kind !== "always") return undefined;
   const [first] = wanted.sort ?? [];
-  return bucketRulesOf(request.bucket)
+  return compiledBucketOf(request.bucket)
     .indexes.filter(({ index }) => index.fields[0]?.path === first?.path)
-    .flatMap((rules) => indexPaths(rules, wanted))
+    .flatMap((rules) => indexAccessPaths(rules, wanted))
     .filter(({ order }) => order !== undefined)
     .sort(compareAccessPaths)[0];
 }

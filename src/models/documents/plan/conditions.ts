@@ -1,7 +1,7 @@
 /** Breaks a filter down into the per-path conditions that every matching document satisfies. */
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
-import { impliedByExpression } from "./expression-conditions.ts";
+import { filterImpliedByExpression } from "./expression-conditions.ts";
 import type { KeyRanges } from "./key-ranges.ts";
 
 /**
@@ -97,7 +97,7 @@ class Collector implements Conditions {
       case "expression":
         this.areAll = false;
         if (this.#context === undefined) return;
-        return this.add(impliedByExpression(node.expression, this.#context), element);
+        return this.add(filterImpliedByExpression(node.expression, this.#context), element);
       case "text":
       case "geo":
         return this.#addSearch(node, element);

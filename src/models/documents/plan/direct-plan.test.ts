@@ -6,9 +6,9 @@ import {
   numberedDocuments,
 } from "../../../../test/support/documents-database.ts";
 import { BucketCatalog } from "../catalog.ts";
-import { directPlan } from "./direct-plan.ts";
+import { trySingleRangePlan } from "./direct-plan.ts";
 
-test("directPlan() handles only single-field queries that an index answers exactly", async () => {
+test("trySingleRangePlan() handles only single-field queries that an index answers exactly", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   const indexes = [
     { key: documentOf({ a: 1, b: 1 }) },
@@ -28,7 +28,7 @@ test("directPlan() handles only single-field queries that an index answers exact
       sort: sort && documentOf({ ...sort }),
       hint,
     };
-    const found = directPlan(bucket ?? assert.fail(), request);
+    const found = trySingleRangePlan(bucket ?? assert.fail(), request);
     return found && `${found.index?.name ?? "_id_"}${found.isReversed ? " reversed" : ""}`;
   };
   assert.equal(plan({ a: 1 }), "a_1");

@@ -1,7 +1,7 @@
 /**
  * A fast path for queries that one index range answers: an equality or a range on one field, either
  * unsorted or sorted by that field. No filter is compiled and no plans are compared. For any other
- * query, directPlan() returns undefined and choose-plan.ts takes over.
+ * query, trySingleRangePlan() returns undefined and choose-plan.ts takes over.
  *
  * All documents in the range match, each has one entry there, and results are in index order.
  */
@@ -10,25 +10,25 @@ import { orderedKey } from "../../../bson/ordered-key.ts";
 import { BsonDate, isDocument, ObjectId } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { CompareOperator, FilterNode } from "../../../mql/filter/filter-node.ts";
-import { bucketRulesOf } from "../bucket-rules.ts";
+import { compiledBucketOf } from "../bucket-rules.ts";
 import type { Bucket, Index } from "../bucket.ts";
 import {
   documentRowPrefix,
   indexEntryPrefix,
-  TRUNCATED_FIELDS_BYTES,
-  TRUNCATED_ID_BYTES,
+  INDEX_KEY_KEPT_PREFIX_BYTES,
+  ID_KEY_KEPT_PREFIX_BYTES,
 } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import { prefixEnd, intersectKeyRanges, invertRanges, keyRangesOf } from "./key-ranges.ts";
 import type { KeyRanges } from "./key-ranges.ts";
 
-export interface DirectRequest {
+export interface SingleRangeRequest {
   readonly filter?: BsonDocument | undefined;
   readonly sort?: BsonDocument | undefined;
   readonly hint?: string | BsonDocument | undefined;
 }
 
-export interface DirectPlan {
+export interface SingleRangePlan {
   /** The index to scan, or undefined if the range covers document rows. */
   readonly index: Index | undefined;
   readonly start: Key;
@@ -38,7 +38,10 @@ export interface DirectPlan {
   readonly isOne?: boolean;
 }
 
-export function directPlan(bucket: Bucket, request: DirectRequest): DirectPlan | undefined {
+export function trySingleRangePlan(
+  bucket: Bucket,
+  request: SingleRangeRequest,
+): SingleRangePlan | undefined {
   const { filter, sort, hint } = request;
   const sorted = sort === undefined || sort.size === 0 ? undefined : onlyField(sort);
   if (sorted === null || bucket.settings.collation !== undefined) return undefined;
@@ -51,14 +54,14 @@ export function directPlan(bucket: Bucket, request: DirectRequest): DirectPlan |
   if (direction !== 1 && direction !== -1) return undefined;
   const isForward = direction === 1;
   if (path === "_id") return hint === undefined ? byId(bucket, asked?.[1], isForward) : undefined;
-  const index = bucketRulesOf(bucket).plainIndexOn(path);
+  const index = compiledBucketOf(bucket).plainIndexOn(path);
   if (index === undefined || (hint !== undefined && hint !== index.name)) return undefined;
   const head = indexEntryPrefix(index.id);
   const place = { index, isReversed: isForward === (index.fields[0]?.isDescending ?? false) };
   if (asked === undefined) {
     return index.isSparse ? undefined : { ...place, start: head, end: prefixEnd(head) };
   }
-  const range = rangeIn(asked[1], TRUNCATED_FIELDS_BYTES);
+  const range = rangeIn(asked[1], INDEX_KEY_KEPT_PREFIX_BYTES);
   if (range === undefined) return undefined;
   const [own = range] = index.fields[0]?.isDescending === true ? invertRanges([range]) : [range];
   return { ...place, start: head + own.start, end: head + own.end };
@@ -68,8 +71,8 @@ export function directPlan(bucket: Bucket, request: DirectRequest): DirectPlan |
  * Returns a plan for each indexed equality in the filter. The caller must still check the filter on
  * the candidates. Returns no plans if the filter has expressions or a text or geo search.
  */
-export function equalityPlans(bucket: Bucket, filter: FilterNode): readonly DirectPlan[] {
-  const plans: DirectPlan[] = [];
+export function equalityPlans(bucket: Bucket, filter: FilterNode): readonly SingleRangePlan[] {
+  const plans: SingleRangePlan[] = [];
   const add = (node: FilterNode): boolean => {
     if (node.kind === "and") return node.filters.every(add);
     if (node.kind !== "compare" || node.operator !== "eq" || !isPlain(node.value)) {
@@ -89,9 +92,9 @@ function isSimple(node: FilterNode): boolean {
   return "filter" in node ? isSimple(node.filter) : "path" in node && node.kind !== "geo";
 }
 
-function byValue(bucket: Bucket, path: string, value: BsonValue): DirectPlan | undefined {
-  const index = bucketRulesOf(bucket).plainIndexOn(path);
-  const range = index && rangeIn(value, TRUNCATED_FIELDS_BYTES);
+function byValue(bucket: Bucket, path: string, value: BsonValue): SingleRangePlan | undefined {
+  const index = compiledBucketOf(bucket).plainIndexOn(path);
+  const range = index && rangeIn(value, INDEX_KEY_KEPT_PREFIX_BYTES);
   if (index === undefined || range === undefined) return undefined;
   const [own = range] = index.fields[0]?.isDescending === true ? invertRanges([range]) : [range];
   const head = indexEntryPrefix(index.id);
@@ -110,12 +113,12 @@ function byId(
   bucket: Bucket,
   condition: BsonValue | undefined,
   isForward: boolean,
-): DirectPlan | undefined {
+): SingleRangePlan | undefined {
   if (bucket.hasLongIds) return undefined;
   const head = documentRowPrefix(bucket.id);
   const place = { index: undefined, isReversed: !isForward };
   if (condition === undefined) return { ...place, start: head, end: prefixEnd(head) };
-  const range = rangeIn(condition, TRUNCATED_ID_BYTES);
+  const range = rangeIn(condition, ID_KEY_KEPT_PREFIX_BYTES);
   const isOne = isPlain(condition);
   return range && { ...place, start: head + range.start, end: head + range.end, isOne };
 }

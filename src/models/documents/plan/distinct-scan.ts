@@ -7,19 +7,19 @@ import type { Key } from "../../../base/key.ts";
 import { invertedKey, typeClasses } from "../../../bson/ordered-key.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import { valuesAt } from "../../../mql/values-at.ts";
-import { bucketRulesOf } from "../bucket-rules.ts";
-import type { IndexRules } from "../bucket-rules.ts";
+import { compiledBucketOf } from "../bucket-rules.ts";
+import type { CompiledIndex } from "../bucket-rules.ts";
 import { indexEntryPrefix, idKeyOffset } from "../rows.ts";
-import { indexPaths } from "./access-path.ts";
+import { indexAccessPaths } from "./access-path.ts";
 import type { AccessPath } from "./access-path.ts";
 import { choosePlan } from "./choose-plan.ts";
 import type { PlanRequest } from "./choose-plan.ts";
 import { conditionsOf } from "./conditions.ts";
 import { prefixEnd } from "./key-ranges.ts";
-import { STEP_ROWS } from "./race.ts";
-import { checkedRows, fieldStarts } from "./read-entries.ts";
+import { ROWS_PER_YIELD } from "./race.ts";
+import { rowsPassingChecks, entryFieldOffsets } from "./read-entries.ts";
 import { fetchIfMatching } from "./scan.ts";
-import type { Scan } from "./scan.ts";
+import type { ScanContext } from "./scan.ts";
 
 export interface DistinctPlan {
   readonly path: AccessPath;
@@ -28,21 +28,24 @@ export interface DistinctPlan {
 }
 
 /** Plans a distinct() scan. Returns undefined if no index helps and all matches must be read. */
-export function distinctPlan(request: PlanRequest, field: string): DistinctPlan | undefined {
+export function planDistinctScan(request: PlanRequest, field: string): DistinctPlan | undefined {
   const { bucket, filter, collation, context, hint } = request;
   if (collation !== undefined || hint !== undefined) return undefined;
   const conditions = conditionsOf(filter, { context });
   const isOfAll = filter.kind === "always";
   const wanted = { conditions, collation, sort: undefined, hasLongIds: bucket.hasLongIds };
-  const usable = bucketRulesOf(bucket).indexes.filter((rules) => hasValues(rules, field, isOfAll));
+  const usable = compiledBucketOf(bucket).indexes.filter((rules) =>
+    hasValues(rules, field, isOfAll),
+  );
   const { read } = choosePlan(request);
   const paths = usable.flatMap((rules) => {
     // Without a filter, allow a sparse index as if it were hinted, because the documents that it
     // omits have no value to contribute.
     const isHinted = isOfAll && rules.index.partialFilter === undefined;
-    return indexPaths(rules, { ...wanted, isHinted }).filter(({ isCovered }) => isCovered);
+    return indexAccessPaths(rules, { ...wanted, isHinted }).filter(({ isCovered }) => isCovered);
   });
-  if (read.kind === "path" && usable.includes(read.path.rules as IndexRules)) paths.push(read.path);
+  if (read.kind === "path" && usable.includes(read.path.rules as CompiledIndex))
+    paths.push(read.path);
   return paths
     .map((path) => ({ path, at: path.fields.findIndex((each) => each.path === field) }))
     .filter(({ path, at }) => (isOfAll ? at === 0 : path.boundFields > 0))
@@ -50,22 +53,22 @@ export function distinctPlan(request: PlanRequest, field: string): DistinctPlan 
 }
 
 /** Whether every value of a matching document is the key of an entry that the query reads. */
-function hasValues({ index, collation }: IndexRules, field: string, isOfAll: boolean): boolean {
+function hasValues({ index, collation }: CompiledIndex, field: string, isOfAll: boolean): boolean {
   const own = index.fields.find(({ path }) => path === field);
   if (own === undefined || collation !== undefined || index.hasLongKeys) return false;
   return !own.isMultikey || (isOfAll && !field.includes("."));
 }
 
 /** Yields a subset of the matching documents that covers all distinct values of the field. */
-export function* distinctDocuments({ path, at }: DistinctPlan, scan: Scan): Steps<Buffer> {
+export function* distinctDocuments({ path, at }: DistinctPlan, scan: ScanContext): Steps<Buffer> {
   const head = indexEntryPrefix(path.rules?.index.id ?? 0);
   let steps = 0;
   for (const { start, end } of path.ranges) {
-    if (++steps % STEP_ROWS === 0) yield undefined;
-    const rows = checkedRows(path, { start: head + start, end: head + end }, scan);
+    if (++steps % ROWS_PER_YIELD === 0) yield undefined;
+    const rows = rowsPassingChecks(path, { start: head + start, end: head + end }, scan);
     try {
       for (let step = rows.next(); step.done !== true;) {
-        if (++steps % STEP_ROWS === 0) yield undefined;
+        if (++steps % ROWS_PER_YIELD === 0) yield undefined;
         let bound: Key | undefined;
         const row = step.value;
         const found =
@@ -87,7 +90,7 @@ export function* distinctDocuments({ path, at }: DistinctPlan, scan: Scan): Step
  * does not supply the value of the current key.
  */
 function boundAfter(row: Key, document: Buffer, { path, at }: DistinctPlan): Key | undefined {
-  const starts = fieldStarts(row, path);
+  const starts = entryFieldOffsets(row, path);
   const { path: field = "", isDescending = false } = path.fields[at] ?? {};
   const first = row.charAt(starts[at] as number);
   const typeClass = (isDescending ? invertedKey(first) : first).charCodeAt(0);

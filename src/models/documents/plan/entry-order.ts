@@ -13,7 +13,7 @@ import type { IndexBounds } from "./field-bounds.ts";
 export type ScanDirection = "forward" | "reverse";
 
 /** The location of a sort field in an index entry. */
-export interface SortPart {
+export interface SortFieldPosition {
   /** The position of the field in the index. */
   readonly at: number;
   /** Whether the index orders the field in the opposite direction to the sort. */
@@ -21,12 +21,12 @@ export interface SortPart {
 }
 
 /** Locates the sort fields in an entry. Returns undefined if entries do not determine the order. */
-export function sortPartsOf(
+export function locateSortFields(
   fields: readonly IndexField[],
   bounds: IndexBounds,
   sort: readonly SortField[],
-): readonly SortPart[] | undefined {
-  const parts: SortPart[] = [];
+): readonly SortFieldPosition[] | undefined {
+  const parts: SortFieldPosition[] = [];
   for (const { path, isDescending } of sort) {
     const at = fields.findIndex((field) => field.path === path);
     const field = fields[at];
@@ -54,7 +54,7 @@ function hasAllElements(fields: readonly IndexField[], bounds: IndexBounds, at: 
  * restricts a field to a single value.
  */
 export function scanDirectionForSort(
-  parts: readonly SortPart[],
+  parts: readonly SortFieldPosition[],
   isFixed: (at: number) => boolean,
 ): ScanDirection | undefined {
   let isReversed: boolean | undefined;

@@ -5,12 +5,12 @@
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { compareValues } from "../../../bson/compare.ts";
-import { classOfType, typeClasses } from "../../../bson/ordered-key.ts";
+import { typeClassOf, typeClasses } from "../../../bson/ordered-key.ts";
 import { bsonTypes, isArray, isDocument, bsonTypeOf, undefinedValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../../mql/expression/compile-expression.ts";
 import type { CompareOperator, FilterNode } from "../../../mql/filter/filter-node.ts";
-import { runOutsideFrames, WORK_PER_SLICE, unfinished } from "../../../mql/pauses.ts";
+import { runOutsideResumableCall, WORK_UNITS_PER_SLICE, unfinished } from "../../../mql/pauses.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 
 const anything: FilterNode = { kind: "always" };
@@ -24,12 +24,15 @@ const comparisons: ReadonlyMap<string, readonly [CompareOperator, CompareOperato
   ["$lte", ["lte", "gte"]],
 ]);
 
-export function impliedByExpression(expression: BsonValue, context: QueryContext): FilterNode {
+export function filterImpliedByExpression(
+  expression: BsonValue,
+  context: QueryContext,
+): FilterNode {
   if (!isDocument(expression) || expression.size !== 1) return anything;
   const [[name, operands] = ["", null]] = expression;
   if (!isArray(operands)) return anything;
   if ((name === "$and" || name === "$or") && operands.length > 0) {
-    const filters = operands.map((each) => impliedByExpression(each, context));
+    const filters = operands.map((each) => filterImpliedByExpression(each, context));
     return { kind: name === "$and" ? "and" : "or", filters };
   }
   if (operands.length !== 2) return anything;
@@ -48,9 +51,9 @@ function comparison(path: string, operator: CompareOperator, value: BsonValue): 
   const ownClass: FilterNode = { kind: "compare", path, operator, value };
   if (operator === "eq") return ownClass;
   const isAbove = operator === "gt" || operator === "gte";
-  const typeClass = classOfType(bsonTypeOf(value));
+  const typeClass = typeClassOf(bsonTypeOf(value));
   const types = Object.values(bsonTypes).filter((type) => {
-    return isAbove ? classOfType(type) > typeClass : classOfType(type) < typeClass;
+    return isAbove ? typeClassOf(type) > typeClass : typeClassOf(type) < typeClass;
   });
   const filters: FilterNode[] = [ownClass, { kind: "type", path, types: new Set(types) }];
   // For "less than", also select missing values and NaN. In expressions, a missing value is below
@@ -80,9 +83,9 @@ function constantOf(value: BsonValue, context: QueryContext): BsonValue | undefi
     const expression = compileExpression(value, context);
     if (!expression.isConstant) return undefined;
     // The planner cannot yield to the event loop, so the evaluation gets a fixed work budget.
-    const result = runOutsideFrames(
+    const result = runOutsideResumableCall(
       () => expression.evaluate(new Map(), context.variables),
-      WORK_PER_SLICE,
+      WORK_UNITS_PER_SLICE,
     );
     return result === unfinished ? undefined : result;
   } catch (error) {

@@ -14,7 +14,7 @@ import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { IndexField } from "../bucket.ts";
 import type { Condition } from "./conditions.ts";
 import { intersectKeyRanges, keyRangesOf } from "./key-ranges.ts";
-import type { KeyField, KeyRanges } from "./key-ranges.ts";
+import type { IndexFieldTraits, KeyRanges } from "./key-ranges.ts";
 
 /** The maximum number of alternative bounds that are tried for a multikey index. */
 const VARIANTS_MAX = 4;
@@ -28,7 +28,7 @@ export interface FieldBounds {
 /** The bounds on each field of an index. An undefined element allows any key. */
 export type IndexBounds = readonly (FieldBounds | undefined)[];
 
-export type CollationRules = Pick<KeyField, "collation" | "skipsText">;
+export type CollationRules = Pick<IndexFieldTraits, "collation" | "skipsText">;
 
 /** Returns alternative bounds. Every matching document has an entry within each alternative. */
 export function indexBoundsOf(
@@ -79,7 +79,7 @@ function optionsOf(
  * Returns the key ranges of a condition. They are cached, because a long $in would otherwise be
  * converted again for each index and each $or branch.
  */
-function rangesFor(condition: Condition, field: KeyField): KeyRanges | undefined {
+function rangesFor(condition: Condition, field: IndexFieldTraits): KeyRanges | undefined {
   const { collation, skipsText, isScalar } = field;
   if (collation !== undefined || skipsText === true) return keyRangesOf(condition.node, field);
   if (isScalar === true) return (condition.scalarKeys ??= keyRangesOf(condition.node, field));

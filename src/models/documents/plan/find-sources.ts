@@ -3,14 +3,14 @@
  */
 import { workMeter } from "../../../base/work-meter.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
-import { bucketRulesOf } from "../bucket-rules.ts";
-import type { IndexRules } from "../bucket-rules.ts";
+import { compiledBucketOf } from "../bucket-rules.ts";
+import type { CompiledIndex } from "../bucket-rules.ts";
 import type { Bucket } from "../bucket.ts";
-import { indexPaths, primaryPath } from "./access-path.ts";
+import { indexAccessPaths, primaryAccessPath } from "./access-path.ts";
 import type { AccessPath, QueryRequirements } from "./access-path.ts";
 import { conditionsOf } from "./conditions.ts";
 import type { Disjunction, Condition, Conditions } from "./conditions.ts";
-import { searchPaths } from "./search-paths.ts";
+import { textAndGeoAccessPaths } from "./search-paths.ts";
 import { hasSortKeys, isCovered, isInSortOrder } from "./source.ts";
 import type { CandidateSource } from "./source.ts";
 
@@ -27,14 +27,14 @@ const BRANCH_SOURCES_MAX = 4;
 const nothing: CandidateSource = { kind: "union", parts: [] };
 
 export class SourceFinder {
-  readonly #indexes: readonly IndexRules[];
-  readonly #searches: readonly IndexRules[];
+  readonly #indexes: readonly CompiledIndex[];
+  readonly #searches: readonly CompiledIndex[];
   readonly #context: QueryContext | undefined;
   readonly #stopAt = workMeter.done + WORK_MAX;
 
   constructor(bucket: Bucket, context: QueryContext | undefined) {
-    this.#indexes = bucketRulesOf(bucket).indexes;
-    this.#searches = bucketRulesOf(bucket).searches;
+    this.#indexes = compiledBucketOf(bucket).indexes;
+    this.#searches = compiledBucketOf(bucket).searches;
     this.#context = context;
   }
 
@@ -52,7 +52,7 @@ export class SourceFinder {
     }
     const unions = conditions.choices.flatMap((choice) => this.#unionsOf(choice, wanted));
     return [
-      ...searchPaths(this.#searches, wanted).map(sourceOfAccessPath),
+      ...textAndGeoAccessPaths(this.#searches, wanted).map(sourceOfAccessPath),
       ...unions,
       ...kept.map(sourceOfAccessPath),
     ];
@@ -61,14 +61,14 @@ export class SourceFinder {
   /** Returns the access paths that exclude at least some documents. */
   #pathsOf(wanted: QueryRequirements): AccessPath[] {
     const { all } = wanted.conditions;
-    const paths = all.some(({ path }) => path === "_id") ? [primaryPath(wanted)] : [];
+    const paths = all.some(({ path }) => path === "_id") ? [primaryAccessPath(wanted)] : [];
     for (const rules of this.#indexes) {
       const first = rules.index.fields[0]?.path;
       const isBounded = all.some(({ path }) => path === first);
       // Also consider a sparse or partial index that starts with the sort field, because it
       // excludes documents even without a condition on that field.
       const isSorting = lacksDocuments(rules) && wanted.sort?.[0]?.path === first;
-      if (isBounded || isSorting) paths.push(...indexPaths(rules, wanted));
+      if (isBounded || isSorting) paths.push(...indexAccessPaths(rules, wanted));
     }
     return paths.filter(({ boundFields, checks, rules }) => {
       return boundFields > 0 || checks.length > 0 || lacksDocuments(rules);
@@ -169,7 +169,7 @@ function uses({ fields, rules }: AccessPath, conditions: readonly Condition[]): 
   return lacksDocuments(rules) && conditions.length > 0;
 }
 
-function lacksDocuments(rules: IndexRules | undefined): boolean {
+function lacksDocuments(rules: CompiledIndex | undefined): boolean {
   return rules !== undefined && (rules.index.isSparse || rules.index.partialFilter !== undefined);
 }
 

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { isDocumentOrArray } from "../../../bson/compare.ts";
-import { fieldKey, nestedKey, orderedKey } from "../../../bson/ordered-key.ts";
+import { orderedKeyOfField, orderedKeyOfContainer, orderedKey } from "../../../bson/ordered-key.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 
 /** Returns orderedKey(value).slice(0, length) without computing the whole key. */
@@ -16,7 +16,7 @@ export function keyPrefix(value: BsonValue, length: number): Key {
   for (const [name, each] of value.entries()) {
     if (parts.length >= length) break;
     const key = keyPrefix(each, length - parts.length);
-    parts += typeof name === "string" ? fieldKey(name, key) : key;
+    parts += typeof name === "string" ? orderedKeyOfField(name, key) : key;
   }
-  return nestedKey(value, [parts]).slice(0, length);
+  return orderedKeyOfContainer(value, [parts]).slice(0, length);
 }

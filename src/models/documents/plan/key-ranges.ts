@@ -6,7 +6,7 @@ import type { Key } from "../../../base/key.ts";
 import { compareKeys, keyAfterPrefix, keyBytes, keyU8 } from "../../../base/key.ts";
 import { countWork } from "../../../base/work-meter.ts";
 import {
-  classOfType,
+  typeClassOf,
   invertedKey,
   missingValueKey,
   orderedKey,
@@ -18,7 +18,7 @@ import { checkCombiningMarks, FOLDED_LENGTH_MAX } from "../../../mql/collation-l
 import type { Collation } from "../../../mql/collation.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import { isSlowToCompare } from "../../../mql/pipeline/group-key.ts";
-import { FIELDS_BYTES_MAX } from "../rows.ts";
+import { INDEX_KEY_BYTES_MAX } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import { keyPrefix } from "./key-prefix.ts";
 
@@ -32,7 +32,7 @@ export interface KeyRanges {
 }
 
 /** The properties of an index field that affect its key ranges. */
-export interface KeyField {
+export interface IndexFieldTraits {
   /** The collation of the index, if the query uses the same collation. */
   readonly collation?: Collation | undefined;
   /** Whether the query and the index compare strings differently. */
@@ -51,7 +51,7 @@ const POINTS_MAX = 50_000;
 /** The maximum total key length of collated strings, arrays and documents, which encode slowly. */
 const SLOW_KEYS_LENGTH_MAX = 1_048_576;
 /** The cost of creating and sorting one range, in `workMeter` units. */
-export const RANGE_WORK = 20;
+export const WORK_UNITS_PER_RANGE = 20;
 
 const undefinedKey = orderedKey(undefinedValue);
 const nanKey = orderedKey(Number.NaN);
@@ -70,7 +70,7 @@ function point(key: Key): RowRange {
  * Returns the key ranges for a node whose conditions all test one path, or undefined if an index on
  * that path cannot help.
  */
-export function keyRangesOf(node: FilterNode, field: KeyField = {}): KeyRanges | undefined {
+export function keyRangesOf(node: FilterNode, field: IndexFieldTraits = {}): KeyRanges | undefined {
   switch (node.kind) {
     case "compare":
       return node.operator === "eq"
@@ -85,7 +85,7 @@ export function keyRangesOf(node: FilterNode, field: KeyField = {}): KeyRanges |
     case "regex":
       return regexRanges(node.regex, field);
     case "type":
-      return classRanges([...node.types].map(classOfType), field);
+      return classRanges([...node.types].map(typeClassOf), field);
     case "mod":
       return classRanges([typeClasses.number], field);
     case "not":
@@ -103,9 +103,9 @@ export function keyRangesOf(node: FilterNode, field: KeyField = {}): KeyRanges |
   }
 }
 
-function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | undefined {
+function pointsOf(values: readonly BsonValue[], field: IndexFieldTraits): KeyRanges | undefined {
   const { collation, skipsText = false, isScalar = false } = field;
-  countWork(RANGE_WORK * values.length);
+  countWork(WORK_UNITS_PER_RANGE * values.length);
   const keys = new Set<Key>();
   let isExact = true;
   let arePoints = true;
@@ -113,7 +113,7 @@ function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | un
   const keyOf = (value: BsonValue): Key => {
     if (!isSlowToCompare(value)) return orderedKey(value);
     arePoints = false;
-    return keyPrefix(value, FIELDS_BYTES_MAX);
+    return keyPrefix(value, INDEX_KEY_BYTES_MAX);
   };
   for (const value of values) {
     if (slowLength > SLOW_KEYS_LENGTH_MAX) return undefined;
@@ -163,7 +163,7 @@ function unionOf(parts: readonly (KeyRanges | undefined)[]): KeyRanges | undefin
  */
 function commonRanges(
   parts: readonly (KeyRanges | undefined)[],
-  { isScalar = false }: KeyField,
+  { isScalar = false }: IndexFieldTraits,
 ): KeyRanges | undefined {
   const known = parts.filter((part) => part !== undefined);
   const used = isScalar ? known : known.slice(0, 1);
@@ -176,7 +176,7 @@ function commonRanges(
  * Returns the ranges for a negated node. A document that fails the node has no key in its exact
  * ranges, so it has a key in their complement.
  */
-function negatedRanges(node: FilterNode, field: KeyField): KeyRanges | undefined {
+function negatedRanges(node: FilterNode, field: IndexFieldTraits): KeyRanges | undefined {
   if (node.kind === "exists") {
     return { ranges: [point(missingValueKey)], arePoints: true, isExact: false };
   }
@@ -209,9 +209,9 @@ const never: KeyRanges = { ranges: [], arePoints: true, isExact: true };
 function rangeOf(
   operator: "gt" | "gte" | "lt" | "lte",
   value: BsonValue,
-  field: KeyField,
+  field: IndexFieldTraits,
 ): KeyRanges | undefined {
-  const typeClass = classOfType(bsonTypeOf(value));
+  const typeClass = typeClassOf(bsonTypeOf(value));
   const isEdge = typeClass === typeClasses.minKey || typeClass === typeClasses.maxKey;
   const isOrdered = !isArray(value) && !isEdge && typeClass !== typeClasses.undefined;
   // Give up if the value has no usable order or a collation affects it, because index keys do not
@@ -238,14 +238,14 @@ export function isCollationIndependent(value: BsonValue): boolean {
   return typeof value !== "string" && !isArray(value) && !isDocument(value);
 }
 
-function isCollated({ collation, skipsText = false }: KeyField): boolean {
+function isCollated({ collation, skipsText = false }: IndexFieldTraits): boolean {
   return collation !== undefined || skipsText;
 }
 
 /**
  * Returns the ranges that a regex can match: strings with its literal prefix, and stored regexes.
  */
-function regexRanges(regex: BsonRegex, field: KeyField): KeyRanges | undefined {
+function regexRanges(regex: BsonRegex, field: IndexFieldTraits): KeyRanges | undefined {
   if (isCollated(field)) return undefined;
   const text = keyBytes(Buffer.from(literalStart(regex), "utf8").toString("latin1")).slice(0, -2);
   const start = keyU8(typeClasses.string) + text;
@@ -274,7 +274,7 @@ function literalStart({ pattern, options }: BsonRegex): string {
   return letters.join("");
 }
 
-function classRanges(classes: readonly number[], field: KeyField): KeyRanges | undefined {
+function classRanges(classes: readonly number[], field: IndexFieldTraits): KeyRanges | undefined {
   // Give up on the types array and undefined if the field can have arrays, because an array is
   // indexed by its elements, and an empty array as undefined.
   const hasArrays = classes.includes(typeClasses.array) || classes.includes(typeClasses.undefined);

@@ -23,13 +23,13 @@ import type { CandidateSource } from "./source.ts";
 /** The number of sort keys that are computed before yielding to other work. */
 const STEP_ENTRIES = 128;
 
-export interface RaceLaneOptions {
+export interface CandidateSourceReaderOptions {
   /** Whether the documents must be returned in sort order. */
   readonly isSorted: boolean;
   readonly hasLimit: boolean;
 }
 
-export class RaceLane {
+export class CandidateSourceReader {
   readonly source: CandidateSource;
   /** The entries that were read ahead and are not yet consumed. */
   buffered = new Fifo<CandidateEntry>();
@@ -51,7 +51,7 @@ export class RaceLane {
   constructor(
     source: CandidateSource,
     reading: ReadContext,
-    { isSorted, hasLimit }: RaceLaneOptions,
+    { isSorted, hasLimit }: CandidateSourceReaderOptions,
   ) {
     this.source = source;
     this.isInOrder = !isSorted || isInSortOrder(source);

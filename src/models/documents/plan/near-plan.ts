@@ -9,31 +9,31 @@ import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import { isNearCondition, parseNear } from "../../../mql/filter/geo/near-distance.ts";
-import { computeWithPauses } from "../../../mql/pauses.ts";
+import { computeYieldingIfSlow } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
-import type { IndexRules } from "../bucket-rules.ts";
+import type { CompiledIndex } from "../bucket-rules.ts";
 import { idKeyOf } from "../bucket-writer.ts";
 import { indexEntryPrefix } from "../rows.ts";
-import { GeoKeys } from "../search/geo-keys.ts";
+import { GeoKeyExtractor } from "../search/geo-keys.ts";
 import { nearestDocuments } from "../search/nearest-documents.ts";
 import type { NearSearch } from "../search/nearest-documents.ts";
 import { indexHasAllMatches } from "./access-path.ts";
 import type { QueryRequirements } from "./access-path.ts";
-import { STEP_ROWS } from "./race.ts";
+import { ROWS_PER_YIELD } from "./race.ts";
 import type { ReadContext } from "./read-entries.ts";
-import { searchConditions } from "./search-paths.ts";
+import { searchConditionsOf } from "./search-paths.ts";
 import { entriesOfSource, LOOK_AHEAD_ENTRIES } from "./source.ts";
 import type { CandidateSource } from "./source.ts";
 
 export interface NearPlan {
   readonly kind: "near";
-  readonly rules: IndexRules;
+  readonly rules: CompiledIndex;
   readonly search: NearSearch;
   /** The candidate sources for the conditions other than $near. */
   readonly others: readonly CandidateSource[];
 }
 
-export interface NearHost extends ReadContext {
+export interface NearQueryContext extends ReadContext {
   readonly filter: Filter;
   readonly examine: (idKey: Key) => Steps<Buffer>;
   /** Yields the matching documents of a source. */
@@ -42,8 +42,8 @@ export interface NearHost extends ReadContext {
 }
 
 /** Plans a $near query. Returns undefined if there is no $near or no suitable index. */
-export function nearPlan(
-  indexes: readonly IndexRules[],
+export function planNearQuery(
+  indexes: readonly CompiledIndex[],
   wanted: QueryRequirements,
   sourcesOf: (others: QueryRequirements) => readonly CandidateSource[],
 ): NearPlan | undefined {
@@ -55,11 +55,11 @@ export function nearPlan(
   const near = parseNear(node.shape);
   const plans = indexes.flatMap((rules) => {
     const { search: keys, index } = rules;
-    if (!(keys instanceof GeoKeys) || !indexHasAllMatches(rules, wanted)) return [];
+    if (!(keys instanceof GeoKeyExtractor) || !indexHasAllMatches(rules, wanted)) return [];
     const field = keys.fields.find(({ path }) => path === node.path);
     const reach = field?.space.distanceBoundsFrom(near.origin);
     if (field === undefined || reach === undefined) return [];
-    const own = keys.prefixesFor(field, searchConditions(wanted));
+    const own = keys.prefixesFor(field, searchConditionsOf(wanted));
     const heads = own.map((head) => indexEntryPrefix(index.id) + head);
     return { rules, search: { field, heads, near, reach } };
   });
@@ -71,7 +71,7 @@ export function nearPlan(
   return { kind: "near", ...best, others };
 }
 
-export function* documentsByDistance(plan: NearPlan, host: NearHost): Steps<Buffer> {
+export function* documentsByDistance(plan: NearPlan, host: NearQueryContext): Steps<Buffer> {
   const { filter } = host;
   let credit = 0;
   function* examine(idKey: Key): Steps<Buffer> {
@@ -94,7 +94,7 @@ export function* documentsByDistance(plan: NearPlan, host: NearHost): Steps<Buff
       yield document;
       for (; credit > 0 && shortest === undefined && lanes.length > 0; credit--) {
         shortest = lanes.find(({ entries }) => entries.next().done === true)?.source;
-        if (credit % STEP_ROWS === 0) yield undefined;
+        if (credit % ROWS_PER_YIELD === 0) yield undefined;
       }
       if (shortest !== undefined) break;
     }
@@ -108,13 +108,13 @@ export function* documentsByDistance(plan: NearPlan, host: NearHost): Steps<Buff
 function* after(last: Buffer | undefined, documents: Steps<Buffer>, filter: Filter): Steps<Buffer> {
   if (last === undefined) return yield* documents;
   const distanceOf = (document: Buffer): number => filter.distance?.(document) ?? 0;
-  const distance = yield* computeWithPauses(distanceOf, last);
+  const distance = yield* computeYieldingIfSlow(distanceOf, last);
   const idKey = idKeyOf(last);
   const isLater = (document: Buffer): boolean => {
     const own = distanceOf(document);
     return own > distance || (own === distance && idKeyOf(document) > idKey);
   };
   for (const document of documents) {
-    yield document && (yield* computeWithPauses(isLater, document)) ? document : undefined;
+    yield document && (yield* computeYieldingIfSlow(isLater, document)) ? document : undefined;
   }
 }

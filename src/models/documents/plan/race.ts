@@ -19,16 +19,21 @@
 import type { Key } from "../../../base/key.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { AccessPath } from "./access-path.ts";
-import { RaceLane } from "./lane.ts";
-import type { RaceLaneOptions } from "./lane.ts";
+import { CandidateSourceReader } from "./lane.ts";
+import type { CandidateSourceReaderOptions } from "./lane.ts";
 import type { ReadContext } from "./read-entries.ts";
-import { mayRepeatDocuments, LOOK_AHEAD_ENTRIES, mayBeShorter, SPARSE_ROWS_MAX } from "./source.ts";
+import {
+  mayRepeatDocuments,
+  LOOK_AHEAD_ENTRIES,
+  mayHaveFewerCandidates,
+  SELECTIVE_READ_AHEAD_ROWS_MAX,
+} from "./source.ts";
 import type { CandidateSource } from "./source.ts";
 
 /**
  * The number of entries read before yielding to other work. This takes well under a millisecond.
  */
-export const STEP_ROWS = 128;
+export const ROWS_PER_YIELD = 128;
 /** The number of entries read from each source before the first document is fetched. */
 const FIRST_ENTRIES = 16;
 /** Read-ahead continues until a source has read this many times the rows of the shortest source. */
@@ -36,7 +41,7 @@ const LONGER_MAX = 3;
 /** After this many documents, the query stops switching sources and need not remember more ids. */
 const REMEMBERED_MAX = 200_000;
 
-export interface RacePlan extends RaceLaneOptions {
+export interface CompetingSourcesPlan extends CandidateSourceReaderOptions {
   readonly kind: "race";
   /** The competing sources, the most promising first. */
   readonly sources: readonly CandidateSource[];
@@ -44,7 +49,7 @@ export interface RacePlan extends RaceLaneOptions {
   readonly inOrder: AccessPath | undefined;
 }
 
-export interface RaceHost extends ReadContext {
+export interface CompetingSourcesContext extends ReadContext {
   /**
    * Yields the document if it matches. A slow filter first yields undefined, to let the event loop
    * run.
@@ -53,17 +58,17 @@ export interface RaceHost extends ReadContext {
   readonly sort: (documents: Steps<Buffer>) => Steps<Buffer>;
 }
 
-export class SourceRace {
-  readonly #plan: RacePlan;
-  readonly #host: RaceHost;
-  readonly #lanes: readonly RaceLane[];
+export class CompetingSourcesScan {
+  readonly #plan: CompetingSourcesPlan;
+  readonly #host: CompetingSourcesContext;
+  readonly #lanes: readonly CandidateSourceReader[];
   /**
    * The reader of the fallback source, which is in sort order. It is never read ahead, because it
    * has all documents.
    */
-  readonly #inOrder: RaceLane | undefined;
+  readonly #inOrder: CandidateSourceReader | undefined;
   /** The source readers whose read-ahead has reached the end, shortest first. */
-  readonly #ended: RaceLane[] = [];
+  readonly #ended: CandidateSourceReader[] = [];
   /** The documents that were examined, and whether they matched. */
   readonly #seen = new Map<Key, boolean>();
   /** The number of entries that may still be read before the query falls back to sorting. */
@@ -75,11 +80,12 @@ export class SourceRace {
    */
   #credited = 0;
 
-  constructor(plan: RacePlan, host: RaceHost) {
+  constructor(plan: CompetingSourcesPlan, host: CompetingSourcesContext) {
     this.#plan = plan;
     this.#host = host;
-    this.#lanes = plan.sources.map((source) => new RaceLane(source, host, plan));
-    this.#inOrder = plan.inOrder && new RaceLane({ kind: "path", path: plan.inOrder }, host, plan);
+    this.#lanes = plan.sources.map((source) => new CandidateSourceReader(source, host, plan));
+    this.#inOrder =
+      plan.inOrder && new CandidateSourceReader({ kind: "path", path: plan.inOrder }, host, plan);
   }
 
   *documents(): Steps<Buffer> {
@@ -112,9 +118,9 @@ export class SourceRace {
 
   /** Yields matching documents. Returns false if it gives up on reading them in sort order. */
   *#read(needsOrder: boolean): Generator<Buffer | undefined, boolean> {
-    let lane: RaceLane | undefined;
+    let lane: CandidateSourceReader | undefined;
     for (let credit = 0; ;) {
-      if (++this.#steps >= STEP_ROWS) {
+      if (++this.#steps >= ROWS_PER_YIELD) {
         this.#steps = 0;
         yield undefined;
       }
@@ -149,15 +155,19 @@ export class SourceRace {
     }
   }
 
-  readonly #lagsBehind = (lane: RaceLane): boolean => {
-    return lane.found < this.#credited && lane.rows < SPARSE_ROWS_MAX && this.#isInRace(lane);
+  readonly #lagsBehind = (lane: CandidateSourceReader): boolean => {
+    return (
+      lane.found < this.#credited &&
+      lane.rows < SELECTIVE_READ_AHEAD_ROWS_MAX &&
+      this.#isInRace(lane)
+    );
   };
 
   /**
    * Returns whether to sort a source's buffered entries now. An ordered source may reach the limit
    * first, so it is first allowed to examine as many documents as the sort would read.
    */
-  readonly #isWorthSorting = (lane: RaceLane): boolean => {
+  readonly #isWorthSorting = (lane: CandidateSourceReader): boolean => {
     if (!lane.isSortable) return false;
     const isLastResort = this.#orderedReadBudget <= 0 || this.#bestLane(true) === undefined;
     return isLastResort || lane.withoutSortKey <= this.#seen.size;
@@ -167,8 +177,8 @@ export class SourceRace {
     return this.#ended.some(({ buffered: held }) => held.size === 0);
   }
 
-  #bestLane(needsOrder: boolean): RaceLane | undefined {
-    const isUsable = (lane: RaceLane): boolean => lane.isInOrder || !needsOrder;
+  #bestLane(needsOrder: boolean): CandidateSourceReader | undefined {
+    const isUsable = (lane: CandidateSourceReader): boolean => lane.isInOrder || !needsOrder;
     let best = this.#ended.find(isUsable);
     if (best !== undefined) return best;
     for (const lane of this.#lanes) {
@@ -177,7 +187,7 @@ export class SourceRace {
     return best ?? (needsOrder ? this.#inOrder : undefined);
   }
 
-  #mayFindOrder(lane: RaceLane | undefined): boolean {
+  #mayFindOrder(lane: CandidateSourceReader | undefined): boolean {
     if (--this.#orderedReadBudget < 0) return false;
     if (lane !== undefined) return true;
     return this.#lanes.some((each) => each.isSortable && this.#isInRace(each));
@@ -201,16 +211,16 @@ export class SourceRace {
     }
   }
 
-  #isInRace(lane: RaceLane): boolean {
+  #isInRace(lane: CandidateSourceReader): boolean {
     const [shortest] = this.#ended;
     if (shortest === undefined || !lane.canReadAhead) return lane.canReadAhead;
     if (lane.rows <= LONGER_MAX * shortest.rows + FIRST_ENTRIES) return true;
     // Keep reading a source that yields few candidates, because the source with the fewest rows
     // need not have the fewest candidates.
-    return mayBeShorter(lane, shortest);
+    return mayHaveFewerCandidates(lane, shortest);
   }
 
-  #noteEnd(lane: RaceLane): void {
+  #noteEnd(lane: CandidateSourceReader): void {
     if (this.#ended.push(lane) > 1) return;
     // With a limit, read up to twice this source's entry count in sort order before falling back to
     // sorting. That costs about half as much as sorting its documents.

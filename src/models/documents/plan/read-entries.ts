@@ -51,7 +51,7 @@ export function* scanAccessPath(
   for (const { start, end } of order === "reverse" ? ranges.toReversed() : ranges) {
     const span = { start: head + start, end: head + end };
     const rows =
-      checks.length > 0 ? checkedRows(path, span, reading) : rowsInRange(path, span, reading);
+      checks.length > 0 ? rowsPassingChecks(path, span, reading) : rowsInRange(path, span, reading);
     let isEmpty = true;
     for (const row of rows) {
       isEmpty = false;
@@ -86,7 +86,7 @@ export function rowsInRange(
  * Yields the rows that pass the entry checks, and seeks past long runs of rows that cannot pass.
  * The consumer can also seek by passing a key to next().
  */
-export function* checkedRows(
+export function* rowsPassingChecks(
   path: AccessPath,
   span: RowRange,
   reading: ReadContext,
@@ -151,7 +151,7 @@ function nextRange(
 }
 
 /** Returns the start offset of each field of an entry, followed by the end of the last field. */
-export function fieldStarts(row: Key, { fields }: AccessPath): readonly number[] {
+export function entryFieldOffsets(row: Key, { fields }: AccessPath): readonly number[] {
   const starts = [ROW_PREFIX_BYTES];
   for (const [at, { isDescending }] of fields.entries()) {
     starts.push(endOfOrderedKey(row, starts[at] as number, isDescending));
@@ -162,7 +162,7 @@ export function fieldStarts(row: Key, { fields }: AccessPath): readonly number[]
 function sortKeyOf(row: Key, path: AccessPath): Key | undefined {
   const { sortParts } = path;
   if (sortParts === undefined) return undefined;
-  const starts = fieldStarts(row, path);
+  const starts = entryFieldOffsets(row, path);
   let sortKey = "";
   for (const { at, isOpposite } of sortParts) {
     const key = row.slice(starts[at], starts[at + 1]);

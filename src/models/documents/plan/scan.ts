@@ -8,8 +8,8 @@ import type { Key } from "../../../base/key.ts";
 import { countWorkForBytes } from "../../../base/work-meter.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import {
-  tryWithoutPausing,
-  shouldPause,
+  tryWithoutYielding,
+  shouldYieldToEventLoop,
   computeInSlices,
   unfinished,
 } from "../../../mql/pauses.ts";
@@ -20,8 +20,8 @@ import { documentRowPrefix } from "../rows.ts";
 import type { AccessPath } from "./access-path.ts";
 import { documentsByDistance } from "./near-plan.ts";
 import type { NearPlan } from "./near-plan.ts";
-import { SourceRace, STEP_ROWS } from "./race.ts";
-import type { RacePlan } from "./race.ts";
+import { CompetingSourcesScan, ROWS_PER_YIELD } from "./race.ts";
+import type { CompetingSourcesPlan } from "./race.ts";
 import { rowsInRange } from "./read-entries.ts";
 import type { ReadContext } from "./read-entries.ts";
 import { entriesOfSource, mayRepeatDocuments } from "./source.ts";
@@ -29,7 +29,7 @@ import type { CandidateSource } from "./source.ts";
 
 export type { ReadCounts } from "./read-entries.ts";
 
-export interface Scan extends ReadContext, FilteredRead {
+export interface ScanContext extends ReadContext, FilteredRead {
   /** Sorts documents. A sorted plan falls back to this if it gives up on index order. */
   readonly sort?: ((documents: Steps<Buffer>) => Steps<Buffer>) | undefined;
 }
@@ -38,13 +38,13 @@ export interface Scan extends ReadContext, FilteredRead {
 export type ReadPlan =
   | { readonly kind: "document"; readonly idKey: Key }
   | CandidateSource
-  | RacePlan
+  | CompetingSourcesPlan
   | NearPlan;
 
 /** Yields each document that matches the scan exactly once. */
-export function executeReadPlan(plan: ReadPlan, given: Scan): Steps<Buffer> {
-  const scan = withFilterConflicts(given);
-  if (plan.kind === "race") return createRace(plan, scan).documents();
+export function executeReadPlan(plan: ReadPlan, given: ScanContext): Steps<Buffer> {
+  const scan = withConflictsOnMatchesOnly(given);
+  if (plan.kind === "race") return createCompetingSourcesScan(plan, scan).documents();
   if (plan.kind === "near") {
     return documentsByDistance(plan, {
       ...scan,
@@ -64,14 +64,17 @@ export function executeReadPlan(plan: ReadPlan, given: Scan): Steps<Buffer> {
 /**
  * Returns a scan whose reads, in a transaction, conflict only with writes of matching documents.
  */
-export function withFilterConflicts(scan: Scan): Scan {
+export function withConflictsOnMatchesOnly(scan: ScanContext): ScanContext {
   const view = viewForFilter(scan.view, scan);
   return view === scan.view ? scan : { ...scan, view };
 }
 
-export function createRace(plan: RacePlan, scan: Scan): SourceRace {
+export function createCompetingSourcesScan(
+  plan: CompetingSourcesPlan,
+  scan: ScanContext,
+): CompetingSourcesScan {
   const { view, bucketId, counts, sort = (documents) => documents } = scan;
-  return new SourceRace(plan, {
+  return new CompetingSourcesScan(plan, {
     view,
     bucketId,
     counts,
@@ -85,20 +88,20 @@ const none: Steps<Buffer> = [];
 /** Yields the document with this id key if it exists and matches the filter. */
 export function fetchIfMatching(
   idKey: Key,
-  { view, bucketId, filter, counts }: Scan,
+  { view, bucketId, filter, counts }: ScanContext,
 ): Steps<Buffer> {
   const value = view.get(documentRowPrefix(bucketId) + idKey);
   if (value === undefined) return none;
   counts.documents++;
   countWorkForBytes(value.length);
   const document = asBuffer(value);
-  const isMatch = filter === undefined || tryWithoutPausing(filter.matches, document);
+  const isMatch = filter === undefined || tryWithoutYielding(filter.matches, document);
   if (isMatch === unfinished) return ifMatching(document, must(filter));
-  if (shouldPause()) return isMatch ? [undefined, document] : [undefined];
+  if (shouldYieldToEventLoop()) return isMatch ? [undefined, document] : [undefined];
   return isMatch ? [document] : none;
 }
 
-function* oneDocument(idKey: Key, scan: Scan): Steps<Buffer> {
+function* oneDocument(idKey: Key, scan: ScanContext): Steps<Buffer> {
   const { counts } = scan;
   const before = counts.documents;
   const found = fetchIfMatching(idKey, scan);
@@ -110,7 +113,7 @@ function* ifMatching(document: Buffer, filter: Filter): Steps<Buffer> {
   if (yield* computeInSlices(filter.matches, document)) yield document;
 }
 
-function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
+function* throughDocuments(path: AccessPath, scan: ScanContext): Steps<Buffer> {
   const head = documentRowPrefix(scan.bucketId);
   const { filter, counts } = scan;
   let steps = 0;
@@ -122,13 +125,13 @@ function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
   const where = (value: Uint8Array): boolean => {
     counts.documents++;
     countWorkForBytes(value.length);
-    const isMatch = filter === undefined || tryWithoutPausing(filter.matches, asBuffer(value));
-    isPauseDue = ++steps % STEP_ROWS === 0 || shouldPause();
+    const isMatch = filter === undefined || tryWithoutYielding(filter.matches, asBuffer(value));
+    isPauseDue = ++steps % ROWS_PER_YIELD === 0 || shouldYieldToEventLoop();
     outcome = isMatch !== false || isPauseDue ? isMatch : undefined;
     return outcome !== undefined;
   };
   for (const { start, end } of path.order === "reverse" ? path.ranges.toReversed() : path.ranges) {
-    if (++steps % STEP_ROWS === 0) yield undefined;
+    if (++steps % ROWS_PER_YIELD === 0) yield undefined;
     const span = { start: head + start, end: head + end, where: filter && where };
     for (const [, value] of rowsInRange(path, span, scan)) {
       if (outcome === undefined) where(value);
@@ -142,7 +145,7 @@ function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
 }
 
 /** Yields the documents that have these id keys and match the filter. */
-export function* documentsByIdKeys(ids: Steps<Key>, scan: Scan): Steps<Buffer> {
+export function* documentsByIdKeys(ids: Steps<Key>, scan: ScanContext): Steps<Buffer> {
   for (const idKey of ids) {
     if (idKey === undefined) yield undefined;
     else yield* fetchIfMatching(idKey, scan);
@@ -154,7 +157,7 @@ export function* idKeysOf(source: CandidateSource, reading: ReadContext): Steps<
   const seen = mayRepeatDocuments(source) ? new Set<Key>() : undefined;
   let steps = 0;
   for (const entry of entriesOfSource(source, reading)) {
-    if (++steps % STEP_ROWS === 0) yield undefined;
+    if (++steps % ROWS_PER_YIELD === 0) yield undefined;
     if (entry === undefined || seen?.has(entry.idKey) === true) continue;
     seen?.add(entry.idKey);
     yield entry.idKey;

@@ -1,15 +1,15 @@
 /** Access paths through text and geo indexes, for $text, $geoWithin and $geoIntersects. */
-import type { IndexRules } from "../bucket-rules.ts";
+import type { CompiledIndex } from "../bucket-rules.ts";
 import type { SearchConditions } from "../search/entry-groups.ts";
 import { indexHasAllMatches } from "./access-path.ts";
 import type { AccessPath, QueryRequirements } from "./access-path.ts";
 
-export function searchPaths(
-  indexes: readonly IndexRules[],
+export function textAndGeoAccessPaths(
+  indexes: readonly CompiledIndex[],
   wanted: QueryRequirements,
 ): readonly AccessPath[] {
   if (wanted.conditions.searches.length === 0) return [];
-  const conditions = searchConditions(wanted);
+  const conditions = searchConditionsOf(wanted);
   return indexes.flatMap((rules) => {
     const ranges = indexHasAllMatches(rules, wanted)
       ? rules.search?.rangesFor(conditions)
@@ -33,7 +33,7 @@ export function searchPaths(
   });
 }
 
-export function searchConditions({ conditions, collation }: QueryRequirements): SearchConditions {
+export function searchConditionsOf({ conditions, collation }: QueryRequirements): SearchConditions {
   const outer = conditions.all.filter(({ element }) => element === undefined);
   const conjuncts = [...conditions.searches, ...outer.map(({ node }) => node)];
   return { conjuncts, hasCollation: collation !== undefined };

@@ -15,7 +15,7 @@ export const LOOK_AHEAD_ENTRIES = 6;
 /** The maximum number of entries that are buffered per source (about 20 MB). */
 export const BUFFERED_ENTRIES_MAX = 100_000;
 /** The maximum number of rows read ahead in a source whose checks reject most rows. */
-export const SPARSE_ROWS_MAX = 4_096;
+export const SELECTIVE_READ_AHEAD_ROWS_MAX = 4_096;
 /** The number of index rows that are worth reading to avoid fetching one document. */
 const ROWS_PER_SAVED_DOCUMENT = 16;
 
@@ -26,8 +26,11 @@ interface Progress {
 }
 
 /** Whether a source has so few candidates that it is worth reading after another one has ended. */
-export function mayBeShorter({ rows, found }: Progress, ended: Progress): boolean {
-  const rowsMax = Math.min(ROWS_PER_SAVED_DOCUMENT * (ended.found - found), SPARSE_ROWS_MAX);
+export function mayHaveFewerCandidates({ rows, found }: Progress, ended: Progress): boolean {
+  const rowsMax = Math.min(
+    ROWS_PER_SAVED_DOCUMENT * (ended.found - found),
+    SELECTIVE_READ_AHEAD_ROWS_MAX,
+  );
   return 2 * found < ended.found && rows < ended.rows + rowsMax;
 }
 
@@ -140,7 +143,7 @@ function* shortestOf(parts: readonly CandidateEntries[]): CandidateEntries {
     for (let round = 1; round <= BUFFERED_ENTRIES_MAX; round++) {
       let isOpen = false;
       for (const part of racing) {
-        if (hasEnded && winner !== undefined && !mayBeShorter(part, winner)) continue;
+        if (hasEnded && winner !== undefined && !mayHaveFewerCandidates(part, winner)) continue;
         isOpen = true;
         const step = part.rest.next();
         part.rows++;

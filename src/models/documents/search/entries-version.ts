@@ -4,13 +4,15 @@
  * versions that stored no entries.
  */
 import type { BsonDocument } from "../../../bson/types.ts";
-import { CELLS_VERSION } from "../../../mql/filter/geo/cell-space.ts";
-import { WORDS_VERSION } from "../../../mql/filter/text/words.ts";
+import { CELL_MAPPING_VERSION } from "../../../mql/filter/geo/cell-space.ts";
+import { TERM_EXTRACTION_VERSION } from "../../../mql/filter/text/words.ts";
 import { unicodeVersion } from "../../../ports/unicode-runtime.ts";
 
 /** Returns the current version for a text or geo key pattern, or undefined for other indexes. */
 export function entriesVersionOf(key: BsonDocument): string | undefined {
   const kinds = [...key.values()];
-  if (kinds.includes("text")) return `words ${WORDS_VERSION}, unicode ${unicodeVersion}`;
-  return kinds.includes("2dsphere") || kinds.includes("2d") ? `cells ${CELLS_VERSION}` : undefined;
+  if (kinds.includes("text")) return `words ${TERM_EXTRACTION_VERSION}, unicode ${unicodeVersion}`;
+  return kinds.includes("2dsphere") || kinds.includes("2d")
+    ? `cells ${CELL_MAPPING_VERSION}`
+    : undefined;
 }

@@ -13,7 +13,7 @@ import type { Key } from "../../../base/key.ts";
 import { keyU32 } from "../../../base/key.ts";
 import { missingValueKey, orderedKey, orderedKeyOfRaw } from "../../../bson/ordered-key.ts";
 import { findElement } from "../../../bson/read.ts";
-import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { bsonTypes, isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 
@@ -30,7 +30,7 @@ export interface SearchConditions {
   readonly hasCollation: boolean;
 }
 
-export class EntryGroups {
+export class PrefixFieldGroups {
   readonly #paths: readonly string[];
   readonly #names: readonly (readonly Buffer[])[];
 
@@ -89,7 +89,9 @@ function valuesFor(
 }
 
 function isCollated(value: BsonValue): boolean {
-  return isDocument(value) || isArray(value) || ["string", "symbol"].includes(typeName(value));
+  return (
+    isDocument(value) || isArray(value) || ["string", "symbol"].includes(typeNameOfValue(value))
+  );
 }
 
 /** Returns the group of a key, using the 32-bit FNV-1a hash. */

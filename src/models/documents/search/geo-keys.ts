@@ -10,22 +10,22 @@
 import type { Key } from "../../../base/key.ts";
 import { keyU32, keyU8 } from "../../../base/key.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { CELLS_MAX } from "../../../mql/filter/geo/cell-space.ts";
+import { CELLS_PER_DOCUMENT_MAX } from "../../../mql/filter/geo/cell-space.ts";
 import type { CellId, CellSpace } from "../../../mql/filter/geo/cell-space.ts";
-import { boxAround, geoCondition } from "../../../mql/filter/geo/geo-test.ts";
+import { boxAround, parseGeoCondition } from "../../../mql/filter/geo/geo-test.ts";
 import type { QueryArea } from "../../../mql/filter/geo/geo-test.ts";
 import { isNearCondition, parseNear } from "../../../mql/filter/geo/near-distance.ts";
-import { locationFinder } from "../../../mql/filter/geo/nearest-location.ts";
+import { createLocationFinder } from "../../../mql/filter/geo/nearest-location.ts";
 import { PlaneCells } from "../../../mql/filter/geo/plane-cells.ts";
 import { SphereCells } from "../../../mql/filter/geo/sphere-cells.ts";
 import { loadS2 } from "../../../mql/filter/search-packages.ts";
 import type { Index } from "../bucket.ts";
 import { GeoFieldValidator } from "../geo-field-validator.ts";
 import type { RowRange } from "../rows.ts";
-import { geoIndexesOf, planeInterval } from "../search-definition.ts";
-import { ALL_DOCUMENTS_GROUP, EntryGroups } from "./entry-groups.ts";
+import { geoIndexesOf, coordinateRangeOf2dIndex } from "../search-definition.ts";
+import { ALL_DOCUMENTS_GROUP, PrefixFieldGroups } from "./entry-groups.ts";
 import type { SearchConditions } from "./entry-groups.ts";
-import { sameFieldsTest } from "./same-fields.ts";
+import { createFieldsEqualTest } from "./same-fields.ts";
 
 /**
  * The maximum number of line and polygon cells per document. They are much slower to compute than
@@ -42,25 +42,26 @@ export interface GeoField {
   readonly kind: "2d" | "2dsphere";
   readonly space: CellSpace;
   readonly head: Key;
-  readonly placesOf: ReturnType<typeof locationFinder>;
+  readonly placesOf: ReturnType<typeof createLocationFinder>;
 }
 
-export class GeoKeys {
+export class GeoKeyExtractor {
   readonly fields: readonly GeoField[];
   readonly hasSameSource: (a: Buffer, b: Buffer) => boolean;
-  readonly #groups: EntryGroups;
+  readonly #groups: PrefixFieldGroups;
   readonly #checks: readonly GeoFieldValidator[];
 
   constructor(index: Index) {
     const fields = geoIndexesOf(index);
     this.fields = fields.map(({ path, kind }, at) => {
-      const space = kind === "2d" ? new PlaneCells(planeInterval(index.others)) : new SphereCells();
-      return { path, kind, space, head: keyU8(at), placesOf: locationFinder(path) };
+      const space =
+        kind === "2d" ? new PlaneCells(coordinateRangeOf2dIndex(index.others)) : new SphereCells();
+      return { path, kind, space, head: keyU8(at), placesOf: createLocationFinder(path) };
     });
     const prefix = fields[0]?.prefix ?? [];
-    this.#groups = new EntryGroups(prefix);
+    this.#groups = new PrefixFieldGroups(prefix);
     this.#checks = GeoFieldValidator.of([index]);
-    this.hasSameSource = sameFieldsTest([...prefix, ...fields.map(({ path }) => path)]);
+    this.hasSameSource = createFieldsEqualTest([...prefix, ...fields.map(({ path }) => path)]);
   }
 
   keysOf(document: Buffer): readonly Key[] {
@@ -107,7 +108,7 @@ export class GeoKeys {
 }
 
 function areaOf(shape: BsonDocument): QueryArea | undefined {
-  if (!isNearCondition(shape)) return geoCondition(shape).area;
+  if (!isNearCondition(shape)) return parseGeoCondition(shape).area;
   const { origin, most } = parseNear(shape);
   if (!Number.isFinite(most)) return undefined;
   if (origin.kind === "plane") return boxAround(origin.center, most);
@@ -124,7 +125,7 @@ function cellsOf(document: Buffer, { space, placesOf }: GeoField): readonly Cell
     for (const cell of own) cells.add(cell);
     count += own.length;
     shapeCells += own.filter((cell) => !isLeafCell(cell)).length;
-    if (count > CELLS_MAX || shapeCells > SHAPE_CELLS_MAX) return space.roots;
+    if (count > CELLS_PER_DOCUMENT_MAX || shapeCells > SHAPE_CELLS_MAX) return space.roots;
   }
   return [...cells];
 }

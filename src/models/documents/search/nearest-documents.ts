@@ -12,7 +12,7 @@ import type { Key } from "../../../base/key.ts";
 import type { CellId, DistanceBounds } from "../../../mql/filter/geo/cell-space.ts";
 import type { NearCondition } from "../../../mql/filter/geo/near-distance.ts";
 import { loadS2 } from "../../../mql/filter/search-packages.ts";
-import { computeWithPauses } from "../../../mql/pauses.ts";
+import { computeYieldingIfSlow } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { documentAt } from "../bucket-writer.ts";
@@ -114,7 +114,7 @@ class NearReader {
       this.#seen.add(key);
     }
     for (const document of examine(key)) {
-      const distance = document && (yield* computeWithPauses(distanceOf, document));
+      const distance = document && (yield* computeYieldingIfSlow(distanceOf, document));
       if (distance === undefined) yield undefined;
       else this.#heap.push({ distance, key, cell: undefined });
     }

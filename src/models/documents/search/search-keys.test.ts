@@ -4,15 +4,15 @@ import { keyToBytes } from "../../../base/key.ts";
 import { documentOf, encodeObject } from "../../../../test/support/documents-fixture.ts";
 import type { Index } from "../bucket.ts";
 import { normalizeIndexDefinition } from "../text-definition.ts";
-import { searchKeysOf } from "./search-keys.ts";
-import type { SearchKeys } from "./search-keys.ts";
-import { TERMS_MAX } from "./text-keys.ts";
+import { createSearchKeyExtractor } from "./search-keys.ts";
+import type { SearchKeyExtractor } from "./search-keys.ts";
+import { TERMS_PER_DOCUMENT_MAX } from "./text-keys.ts";
 
 type Fields = Record<string, unknown>;
 
-function keysFor(key: Fields): SearchKeys {
+function keysFor(key: Fields): SearchKeyExtractor {
   const index = normalizeIndexDefinition({ key: documentOf(key), others: undefined });
-  return searchKeysOf(index as Index) as SearchKeys;
+  return createSearchKeyExtractor(index as Index) as SearchKeyExtractor;
 }
 
 function hexKeys(key: Fields, document: Fields): string {
@@ -20,7 +20,7 @@ function hexKeys(key: Fields, document: Fields): string {
   return keys.map((each) => keyToBytes(each).toString("hex")).join(" ");
 }
 
-// If any expected key changes, increase WORDS_VERSION or CELLS_VERSION.
+// If any expected key changes, increase TERM_EXTRACTION_VERSION or CELL_MAPPING_VERSION.
 test("the stored format of text and geo keys is unchanged", () => {
   const line = {
     type: "LineString",
@@ -45,7 +45,7 @@ test("the stored format of text and geo keys is unchanged", () => {
 });
 
 test("a document with very many terms or locations has few keys", () => {
-  const many = Array.from({ length: TERMS_MAX + 1 }, (_, at) => at);
+  const many = Array.from({ length: TERMS_PER_DOCUMENT_MAX + 1 }, (_, at) => at);
   assert.equal(hexKeys({ t: "text" }, { t: many.join(" ") }), "000001");
   const places = encodeObject({ at: many.map((at) => [at / 100, 0]) });
   assert.equal(keysFor({ at: "2d" }).keysOf(places).length, 1);

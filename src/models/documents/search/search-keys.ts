@@ -2,13 +2,13 @@
 import type { Key } from "../../../base/key.ts";
 import type { Index } from "../bucket.ts";
 import type { RowRange } from "../rows.ts";
-import { isTextKey } from "../text-definition.ts";
+import { isTextKeyPattern } from "../text-definition.ts";
 import { entriesVersionOf } from "./entries-version.ts";
 import type { SearchConditions } from "./entry-groups.ts";
-import { GeoKeys } from "./geo-keys.ts";
-import { TextKeys } from "./text-keys.ts";
+import { GeoKeyExtractor } from "./geo-keys.ts";
+import { TextKeyExtractor } from "./text-keys.ts";
 
-export interface SearchKeys {
+export interface SearchKeyExtractor {
   /**
    * Returns the document's keys. It never throws, as documents older than the index may be invalid.
    */
@@ -25,7 +25,7 @@ export interface SearchKeys {
 }
 
 /** Returns the key extractor for a text or geo index, or undefined for other indexes. */
-export function searchKeysOf(index: Index): SearchKeys | undefined {
+export function createSearchKeyExtractor(index: Index): SearchKeyExtractor | undefined {
   if (entriesVersionOf(index.key) === undefined) return undefined;
-  return isTextKey(index.key) ? new TextKeys(index) : new GeoKeys(index);
+  return isTextKeyPattern(index.key) ? new TextKeyExtractor(index) : new GeoKeyExtractor(index);
 }

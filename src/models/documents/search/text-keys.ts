@@ -15,36 +15,38 @@ import { rowRangeOfPrefix } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import { textIndexOf } from "../search-definition.ts";
 import { textWeightsOf } from "../text-definition.ts";
-import { EntryGroups } from "./entry-groups.ts";
+import { PrefixFieldGroups } from "./entry-groups.ts";
 import type { SearchConditions } from "./entry-groups.ts";
-import { sameFieldsTest } from "./same-fields.ts";
+import { createFieldsEqualTest } from "./same-fields.ts";
 
 const TERM_BYTES_MAX = 64;
 /**
  * The maximum number of terms indexed per document. This many take a few megabytes and tens of
  * milliseconds.
  */
-export const TERMS_MAX = 10_000;
+export const TERMS_PER_DOCUMENT_MAX = 10_000;
 const TOO_MANY = "";
 
-export class TextKeys {
+export class TextKeyExtractor {
   readonly hasSameSource: (a: Buffer, b: Buffer) => boolean;
   readonly #texts: TextIndex;
-  readonly #groups: EntryGroups;
+  readonly #groups: PrefixFieldGroups;
 
   constructor(index: Index) {
     this.#texts = textIndexOf(index);
     const { prefix } = this.#texts;
-    this.#groups = new EntryGroups(prefix);
+    this.#groups = new PrefixFieldGroups(prefix);
     const languageField = String(index.others?.get("language_override") ?? "language");
     const paths = [...textWeightsOf(index.others).keys(), ...prefix, languageField];
-    this.hasSameSource = sameFieldsTest(paths);
+    this.hasSameSource = createFieldsEqualTest(paths);
   }
 
   keysOf(document: Buffer): readonly Key[] {
     const terms = this.#texts.termsOf(document);
     const group = this.#groups.groupOf(document);
-    return termKeys(terms.size > TERMS_MAX ? [TOO_MANY] : terms).map((key) => group + key);
+    return termKeys(terms.size > TERMS_PER_DOCUMENT_MAX ? [TOO_MANY] : terms).map(
+      (key) => group + key,
+    );
   }
 
   check(document: Buffer, before?: Buffer): void {

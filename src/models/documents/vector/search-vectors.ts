@@ -22,7 +22,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { documentAt, idKeyOf } from "../bucket-writer.ts";
 import { readBucketTotals } from "../bucket-totals.ts";
 import { executeReadPlan, fetchIfMatching, idKeysOf } from "../plan/scan.ts";
-import type { ReadPlan, Scan } from "../plan/scan.ts";
+import type { ReadPlan, ScanContext } from "../plan/scan.ts";
 import type { CandidateSource } from "../plan/source.ts";
 import { ROW_PREFIX_BYTES, rowRangeOfPrefix, vectorRowPrefix } from "../rows.ts";
 import { scoreFunctions } from "./distance.ts";
@@ -127,11 +127,11 @@ function* firstMatches(
   return found;
 }
 
-function scanOf(view: ReadView, { bucketId, filter, counts }: VectorSearch): Scan {
+function scanOf(view: ReadView, { bucketId, filter, counts }: VectorSearch): ScanContext {
   return { view, bucketId, filter, counts };
 }
 
-function* matches(idKey: Key, scan: Scan): Generator<undefined, boolean> {
+function* matches(idKey: Key, scan: ScanContext): Generator<undefined, boolean> {
   let isMatch = false;
   for (const step of fetchIfMatching(idKey, scan)) {
     if (step === undefined) yield undefined;
@@ -152,7 +152,7 @@ class FilterSearch {
   /** The cost spent so far, in the units of `costs`. */
   cost = 0;
   readonly #search: VectorSearch;
-  readonly #scan: Scan;
+  readonly #scan: ScanContext;
 
   constructor(view: ReadView, search: VectorSearch) {
     this.best = new TopScores(search.count);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { VectorImage } from "./vector-image.ts";
+import { InMemoryVectors } from "./vector-image.ts";
 import type { VectorBlock } from "./vector-image.ts";
 
 function contentsOf(blocks: readonly VectorBlock[]): Readonly<Record<string, number>> {
@@ -12,7 +12,7 @@ function contentsOf(blocks: readonly VectorBlock[]): Readonly<Record<string, num
 }
 
 test("a search sees the vectors that existed when it began", () => {
-  const image = new VectorImage(2);
+  const image = new InMemoryVectors(2);
   const set = (key: string, value: number): void => image.set(key, Float32Array.of(value, 0));
   set("a", 1);
   set("b", 2);
@@ -26,7 +26,7 @@ test("a search sees the vectors that existed when it began", () => {
 });
 
 test("the positions of deleted vectors are reused", () => {
-  const image = new VectorImage(2);
+  const image = new InMemoryVectors(2);
   for (let round = 0; round < 10; round++) {
     for (let key = 0; key < 500; key++) image.set(`${round}-${key}`, Float32Array.of(key, 0));
     if (round < 9) for (let key = 0; key < 500; key++) image.delete(`${round}-${key}`);

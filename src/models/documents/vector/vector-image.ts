@@ -23,7 +23,7 @@ interface OwnBlock extends VectorBlock {
   readonly generation: number;
 }
 
-export class VectorImage {
+export class InMemoryVectors {
   readonly #dimensions: number;
   readonly #blocks: OwnBlock[] = [];
   readonly #places = new Map<Key, number>();

@@ -17,7 +17,7 @@ import type { VectorDistance } from "./distance.ts";
 export const DIMENSIONS_MAX = 16_384;
 
 /** The value that marks a vector field in a key pattern, instead of a direction. */
-export const vectorKind = "vector";
+export const vectorIndexType = "vector";
 
 export interface VectorDefinition {
   readonly name: string;
@@ -41,7 +41,7 @@ export function vectorIndexRequest({ name, field, dimensions, distance }: Vector
   }
   return {
     name,
-    key: new Map([[field, vectorKind]]),
+    key: new Map([[field, vectorIndexType]]),
     others: new Map<string, BsonValue>([
       ["dimensions", dimensions],
       ["distance", distance],
@@ -66,7 +66,7 @@ export function vectorIndexOf(
   index: Pick<Index, "key" | "name"> & { readonly others?: BsonDocument | undefined },
 ): VectorDefinition | undefined {
   const [first] = index.key;
-  if (first === undefined || first[1] !== vectorKind) return undefined;
+  if (first === undefined || first[1] !== vectorIndexType) return undefined;
   const dimensions = index.others?.get("dimensions");
   const distance = vectorDistances.find((each) => each === index.others?.get("distance"));
   if (typeof dimensions !== "number" || distance === undefined) return undefined;
@@ -110,7 +110,7 @@ function checked(
 }
 
 /** Whether the field has the same bytes in both documents. */
-export function isSameField(a: Buffer, b: Buffer, { field }: VectorDefinition): boolean {
+export function isVectorFieldUnchanged(a: Buffer, b: Buffer, { field }: VectorDefinition): boolean {
   const x = valueAt(a, field);
   const y = valueAt(b, field);
   if (x === undefined || y === undefined) return x === y;

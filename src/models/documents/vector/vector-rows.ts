@@ -3,7 +3,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Index } from "../bucket.ts";
 import { vectorRowPrefix } from "../rows.ts";
-import { isSameField, vectorIndexOf, extractVector } from "./vector-index.ts";
+import { isVectorFieldUnchanged, vectorIndexOf, extractVector } from "./vector-index.ts";
 import type { VectorDefinition } from "./vector-index.ts";
 
 /** A change to a vector row. `vector` is undefined if the document now has no vector. */
@@ -41,7 +41,7 @@ export class VectorRows {
     { before, after }: { readonly before: Buffer | undefined; readonly after: Buffer | undefined },
   ): VectorChange | undefined {
     const isSame = before !== undefined && after !== undefined;
-    if (isSame && isSameField(before, after, this.#definition)) return undefined;
+    if (isSame && isVectorFieldUnchanged(before, after, this.#definition)) return undefined;
     const vector = after && extractVector(after, this.#definition);
     const row = vectorRowPrefix(this.indexId) + idKey;
     if (vector !== undefined) tx.put(row, new Uint8Array(vector.buffer));

@@ -16,7 +16,7 @@
 import type { Key } from "../../../base/key.ts";
 import { keyAfterPrefix, keyFromBytes, keyU16, keyU32, keyU8 } from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
-import type { PendingChange } from "./measurement.ts";
+import type { PendingMeasurementChange } from "./measurement.ts";
 
 /** The key prefix of every catalog row. */
 export const catalogPrefix: Key = "Sc";
@@ -66,7 +66,7 @@ export interface DatabaseRow {
 export interface MeasurementRow {
   readonly id: number;
   readonly name: string;
-  readonly pending?: PendingChange | undefined;
+  readonly pending?: PendingMeasurementChange | undefined;
   readonly unit?: string;
   readonly description?: string;
 }
@@ -82,11 +82,11 @@ export interface FieldRow {
 }
 
 export function databaseKey(name: string): Key {
-  return databasePrefix + nameKey(name);
+  return databasePrefix + encodeNameKeyPart(name);
 }
 
 export function measurementKey(databaseId: number, name: string): Key {
-  return measurementPrefix + keyU32(databaseId) + nameKey(name);
+  return measurementPrefix + keyU32(databaseId) + encodeNameKeyPart(name);
 }
 
 export function fieldKey(measurementId: number, fieldId: number): Key {
@@ -114,7 +114,7 @@ export function readJson<T>(value: Uint8Array): T {
 }
 
 /** Encodes a name as the last part of a key. A long name is truncated and its hash appended. */
-export function nameKey(name: string): Key {
+export function encodeNameKeyPart(name: string): Key {
   const bytes = keyFromBytes(Buffer.from(name, "utf8"));
   if (bytes.length <= NAME_KEY_BYTES_MAX) return bytes;
   return bytes.slice(0, NAME_KEY_BYTES_MAX) + sha256(bytes);

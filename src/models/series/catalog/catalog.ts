@@ -25,12 +25,12 @@ import {
   readJson,
 } from "./catalog-rows.ts";
 import type { FieldType } from "../columns/field-type.ts";
-import type { Description, Field, PendingChange } from "./measurement.ts";
+import type { UnitAndDescription, Field, PendingMeasurementChange } from "./measurement.ts";
 import { Measurement } from "./measurement.ts";
 import type { PolicySpec, RetentionPolicy } from "./retention-policy.ts";
 import {
   alteredPolicy,
-  checkName,
+  checkDatabaseOrPolicyName,
   checkNameLength,
   matchesPolicy,
   newPolicy,
@@ -434,7 +434,11 @@ export class Catalog implements DerivedState {
   }
 
   /** Records the start of a change to all points of a measurement, or its end if undefined. */
-  setPending(tx: Transaction, measurement: Measurement, change: PendingChange | undefined): void {
+  setPending(
+    tx: Transaction,
+    measurement: Measurement,
+    change: PendingMeasurementChange | undefined,
+  ): void {
     const before = measurement.pending;
     measurement.pending = change;
     tx.onUndone(() => {
@@ -445,7 +449,7 @@ export class Catalog implements DerivedState {
   }
 
   /** Sets the unit and description of a measurement. */
-  describeMeasurement(tx: Transaction, measurement: Measurement, about: Description): void {
+  describeMeasurement(tx: Transaction, measurement: Measurement, about: UnitAndDescription): void {
     const before = measurement.about;
     measurement.about = about;
     tx.onUndone(() => {
@@ -458,7 +462,7 @@ export class Catalog implements DerivedState {
   describeField(
     tx: Transaction,
     measurement: Measurement,
-    { field, about }: { readonly field: Field; readonly about: Description },
+    { field, about }: { readonly field: Field; readonly about: UnitAndDescription },
   ): void {
     for (const form of measurement.variantsOf(field.name)) {
       const { id, name, type, isGrouped, isSet } = form;
@@ -555,7 +559,7 @@ export class Catalog implements DerivedState {
 function checkDatabaseName(name: string): void {
   if (name === "") throw seriesError("INVALID_ARGUMENT", "database name required");
   checkNameLength(name);
-  checkName(name);
+  checkDatabaseOrPolicyName(name);
 }
 
 function policyConflict(): Error {
@@ -572,7 +576,7 @@ function takeId(tx: Transaction, what: "database" | "policy" | "measurement"): n
   return counters[what];
 }
 
-function descriptionOf(field: Description | undefined): Description {
+function descriptionOf(field: UnitAndDescription | undefined): UnitAndDescription {
   const { unit, description } = field ?? {};
   return {
     ...(unit === undefined ? {} : { unit }),

@@ -12,7 +12,13 @@ import { keyU32, keyU8, readKeyU32 } from "../../../base/key.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { catalogPrefix, jsonBytes, nameKey, prefixEnd, readJson } from "./catalog-rows.ts";
+import {
+  catalogPrefix,
+  jsonBytes,
+  encodeNameKeyPart,
+  prefixEnd,
+  readJson,
+} from "./catalog-rows.ts";
 import { seriesError } from "./series-error.ts";
 
 /** The number of each kind of definition. These numbers are stored and must never change. */
@@ -42,7 +48,7 @@ interface Row<T> {
 }
 
 /** The definitions of one kind. `T` must be serializable as JSON. */
-export class Definitions<T extends object> implements DerivedState {
+export class DefinitionStore<T extends object> implements DerivedState {
   readonly #prefix: Key;
   /** The definitions, keyed by row key. */
   readonly #rows = new Map<Key, Row<T> & { readonly databaseId: number }>();
@@ -129,6 +135,6 @@ export class Definitions<T extends object> implements DerivedState {
   }
 
   #key(databaseId: number, name: string): Key {
-    return this.#prefix + keyU32(databaseId) + nameKey(name);
+    return this.#prefix + keyU32(databaseId) + encodeNameKeyPart(name);
   }
 }

@@ -10,12 +10,12 @@ import { assert } from "../../../base/assert.ts";
 import type { FieldType } from "../columns/field-type.ts";
 
 /** User-supplied documentation of a measurement or a field. */
-export interface Description {
+export interface UnitAndDescription {
   readonly unit?: string;
   readonly description?: string;
 }
 
-export interface Field extends Description {
+export interface Field extends UnitAndDescription {
   /** The field's id, which is unique within its measurement. */
   readonly id: number;
   readonly name: string;
@@ -34,7 +34,7 @@ export interface Field extends Description {
 }
 
 /** A change to all points of a measurement that is in progress. It resumes after a restart. */
-export type PendingChange =
+export type PendingMeasurementChange =
   | { readonly kind: "drop field"; readonly fieldIds: readonly number[] }
   | ({ readonly kind: "rename value" } & TagValueRename);
 
@@ -51,8 +51,8 @@ export class Measurement {
   readonly databaseId: number;
   /** The current name, which a rename changes in place. */
   name: string;
-  about: Description;
-  pending: PendingChange | undefined;
+  about: UnitAndDescription;
+  pending: PendingMeasurementChange | undefined;
   #hasDropped = false;
   readonly #byId: Field[] = [];
   /** The newest type variant of each field, keyed by name. */
@@ -60,7 +60,7 @@ export class Measurement {
   /** The type variants, newest first, of each field that has more than one. */
   readonly #variants = new Map<string, readonly Field[]>();
 
-  constructor(place: { id: number; databaseId: number; name: string }, about: Description) {
+  constructor(place: { id: number; databaseId: number; name: string }, about: UnitAndDescription) {
     this.id = place.id;
     this.databaseId = place.databaseId;
     this.name = place.name;

@@ -13,7 +13,7 @@ import { seriesError } from "./series-error.ts";
 import { HOUR_NS_BIG, TIME_MIN, WINDOW_HOURS_MAX, windowStartOf } from "./series-time.ts";
 
 /** Name of the policy that a database gets automatically. */
-export const autogenName = "autogen";
+export const autogenPolicyName = "autogen";
 
 const NAME_BYTES_MAX = 255;
 const HOUR = HOUR_NS_BIG;
@@ -46,8 +46,8 @@ export interface PolicySpec {
 
 /** Validates `spec` and returns a policy without an id. Errors match InfluxDB 1.x. */
 export function newPolicy(spec: PolicySpec): Omit<RetentionPolicy, "id"> {
-  const name = spec.name ?? autogenName;
-  checkName(name);
+  const name = spec.name ?? autogenPolicyName;
+  checkDatabaseOrPolicyName(name);
   checkDuration(spec.duration);
   const { duration = 0n, replication = 1 } = spec;
   checkNameLength(name);
@@ -133,7 +133,7 @@ function checkDuration(duration: bigint | undefined): void {
 }
 
 /** Throws if a database or policy name would not be a valid directory name. */
-export function checkName(name: string): void {
+export function checkDatabaseOrPolicyName(name: string): void {
   if (/^\.{0,2}$|[/\\\p{C}\p{Zl}\p{Zp}]|(?! )\p{Zs}/u.test(name)) {
     throw seriesError("INVALID_ARGUMENT", "invalid name");
   }

@@ -6,7 +6,7 @@ import {
   blockRangesBetween,
   blockWindowPrefix,
   readBlockKey,
-  spanClassOf,
+  blockDurationClassOf,
 } from "./rows.ts";
 
 const window = 168 * 3.6e12;
@@ -37,7 +37,7 @@ test("blockRangesBetween() covers every block that has points in the range", () 
       const [first, last] = block as [number, number];
       const [from, to] = range as [number, number];
       const at = { policyId: 1, startHour: -24, seriesId: 5 };
-      const span = spanClassOf(last - first);
+      const span = blockDurationClassOf(last - first);
       const key = blockKeyInWindow(blockWindowPrefix(at), {
         seriesId: 5,
         span,

@@ -31,18 +31,18 @@ import {
   readKeyU32,
   readKeyU48,
 } from "../../../base/key.ts";
-import { OFFSET_END } from "./series-time.ts";
+import { WINDOW_OFFSET_END_NS } from "./series-time.ts";
 
 export const chunkPrefix: Key = "Sw";
 export const blockPrefix: Key = "Sb";
-export const windowPrefix: Key = "St";
-export const sealPrefix: Key = "Sp";
-export const dropPrefix: Key = "Sd";
-export const sealedKey: Key = "Sn";
-export const removalKey: Key = "Sr";
+export const windowStatsPrefix: Key = "St";
+export const sealProgressPrefix: Key = "Sp";
+export const dropMarkerPrefix: Key = "Sd";
+export const sealWatermarkKey: Key = "Sn";
+export const removalNoteKey: Key = "Sr";
 export const outboxPrefix: Key = "So";
-export const deliveredKey: Key = "Sm";
-export const forwardedMarkerKey: Key = "Sq";
+export const lastAppliedOutboxEntryKey: Key = "Sm";
+export const forwardedChunkMarkerKey: Key = "Sq";
 
 const HOUR_BIAS = 0x80000000;
 const U32 = 2 ** 32;
@@ -62,7 +62,7 @@ const BLOCK_KEY_BYTES = 26;
 const spanLengths = [0, 1, 2, 3, 4].map((span) => 16 ** span * 60e9);
 
 /** A bit mask that selects blocks of every duration class (see `spanLengths`). */
-export const allSpanClasses = 2 ** spanLengths.length - 1;
+export const allBlockDurationClasses = 2 ** spanLengths.length - 1;
 
 /** A range of keys from `start` (inclusive) to `end` (exclusive). */
 export interface KeyRange {
@@ -111,27 +111,27 @@ export function readChunkKey(key: Key): ChunkPosition {
   return { head: readKeyU32(key, 2), record: readKeyU48(key, 6), place: readKeyU32(key, 12) };
 }
 
-export function windowKey(at: WindowId): Key {
-  return windowPrefix + windowPart(at);
+export function windowStatsKey(at: WindowId): Key {
+  return windowStatsPrefix + windowPart(at);
 }
 
 export function policyWindowsRange(policyId: number): KeyRange {
-  return prefixKeyRange(windowPrefix + keyU32(policyId));
+  return prefixKeyRange(windowStatsPrefix + keyU32(policyId));
 }
 
-export function readWindowKey(key: Key): WindowId {
+export function readWindowStatsKey(key: Key): WindowId {
   return { policyId: readKeyU32(key, 2), startHour: readKeyU32(key, WINDOW_AT) - HOUR_BIAS };
 }
 
-export function sealKey(head: number): Key {
-  return sealPrefix + keyU32(head);
+export function sealProgressKey(head: number): Key {
+  return sealProgressPrefix + keyU32(head);
 }
 
-export function dropKey(number: number): Key {
-  return dropPrefix + keyU48(number);
+export function dropMarkerKey(number: number): Key {
+  return dropMarkerPrefix + keyU48(number);
 }
 
-export function spanClassOf(distance: number): number {
+export function blockDurationClassOf(distance: number): number {
   const span = spanLengths.findIndex((length) => distance <= length);
   assert(span >= 0, "A block lies in one window");
   return span;
@@ -216,12 +216,12 @@ export function blockRangesBetween(
 ): readonly KeyRange[] {
   const prefix = blockPrefix + windowPart(at) + keyU32(at.seriesId);
   const { from, to, spans } = range;
-  if (from <= 0 && to >= OFFSET_END) return [prefixKeyRange(prefix)];
+  if (from <= 0 && to >= WINDOW_OFFSET_END_NS) return [prefixKeyRange(prefix)];
   const ranges: KeyRange[] = [];
   for (const [span, length] of spanLengths.entries()) {
     if ((spans & (1 << span)) === 0) continue;
     const start = prefix + keyU8(span);
-    const end = Math.min(to + 1, OFFSET_END);
+    const end = Math.min(to + 1, WINDOW_OFFSET_END_NS);
     ranges.push({
       start: start + offsetPart(Math.max(0, from - length)),
       end: start + offsetPart(end),

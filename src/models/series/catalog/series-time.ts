@@ -14,25 +14,25 @@ export const HOUR_NS = 3_600_000_000_000;
 export const HOUR_NS_BIG = 3_600_000_000_000n;
 /** The number of seconds in an hour. */
 export const HOUR_S = 3600;
-export const MS_NS = 1_000_000n;
+export const MILLISECOND_NS = 1_000_000n;
 export const SECOND_NS = 1_000_000_000n;
 export const DAY_NS = 24n * HOUR_NS_BIG;
 /** The maximum length of a window. */
 export const WINDOW_HOURS_MAX = 168;
 /** The exclusive upper bound of time offsets in any window. */
-export const OFFSET_END = WINDOW_HOURS_MAX * HOUR_NS;
+export const WINDOW_OFFSET_END_NS = WINDOW_HOURS_MAX * HOUR_NS;
 /** The range of valid point times, which is the same as in InfluxDB 1.x. */
 export const TIME_MIN = -9_223_372_036_854_775_806n;
 export const TIME_MAX = 9_223_372_036_854_775_806n;
 
 /** Returns the start hour of the window that contains `seconds` (whole seconds since 1970). */
-export function windowStart(seconds: number, windowHours: number): number {
+export function windowStartOfSeconds(seconds: number, windowHours: number): number {
   return Math.floor(seconds / (windowHours * HOUR_S)) * windowHours;
 }
 
 /** Returns the start hour of the window that contains `time`. */
 export function windowStartOf(time: bigint, windowHours: number): number {
-  return windowStart(toEpochSeconds(time), windowHours);
+  return windowStartOfSeconds(toEpochSeconds(time), windowHours);
 }
 
 /** Converts whole seconds and nanoseconds (0 … 999,999,999) to a nanosecond offset in a window. */

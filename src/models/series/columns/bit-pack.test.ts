@@ -6,7 +6,7 @@ import {
   PACK_GROUP_SIZE,
   loadPackedBytes,
   bitPack,
-  packedBytes,
+  packedByteLength,
   bitUnpack,
 } from "./bit-pack.ts";
 
@@ -18,7 +18,7 @@ test("bitUnpack() reverses bitPack() for every width and count", () => {
         return i % 3 === 0 ? most : Math.imul(i, 0x9e3779b1) & most;
       });
       const packed = Uint8Array.from(bitPack(numbers, count, width));
-      assert.equal(packed.length, packedBytes(count, width));
+      assert.equal(packed.length, packedByteLength(count, width));
       loadPackedBytes(packed, 0, packed.length);
       const into = new Uint32Array(PACK_GROUP_SIZE);
       bitUnpack(into, count, { at: 0, width });

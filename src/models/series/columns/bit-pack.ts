@@ -22,7 +22,7 @@ export function bitWidthOf(value: number): number {
   return 64 - Math.clz32(Math.floor(value / 0x100000000));
 }
 
-export function packedBytes(count: number, width: number): number {
+export function packedByteLength(count: number, width: number): number {
   return (count * width + 7) >>> 3;
 }
 
@@ -42,12 +42,12 @@ export function bitPack(numbers: Uint32Array, count: number, width: number): Uin
     }
   }
   words[at] = word;
-  return wordBytes.subarray(0, packedBytes(count, width));
+  return wordBytes.subarray(0, packedByteLength(count, width));
 }
 
 /**
- * Loads up to 8 packed groups for bitUnpack() and loadedDoubles(). Full groups occupy whole words,
- * so every group starts on a word boundary.
+ * Loads up to 8 packed groups for bitUnpack() and readLoadedDoubles(). Full groups occupy whole
+ * words, so every group starts on a word boundary.
  */
 export function loadPackedBytes(bytes: Uint8Array, at: number, length: number): void {
   if (at + length > bytes.length) throw corruptPointsError("packed numbers end too early");
@@ -83,12 +83,12 @@ export function bitUnpack(
 }
 
 /** Returns `count` unpacked doubles that start at byte `at` of the loaded data. */
-export function loadedDoubles(at: number, count: number): Float64Array {
+export function readLoadedDoubles(at: number, count: number): Float64Array {
   return doubles.subarray(at >>> 3, (at >>> 3) + count);
 }
 
 /** Returns the packed size in bytes of `count` numbers of up to 64 bits. */
-export function packedGroupBytes(count: number, width: number): number {
-  if (width <= 32) return packedBytes(count, width);
-  return count * 4 + packedBytes(count, width - 32);
+export function packedGroupByteLength(count: number, width: number): number {
+  if (width <= 32) return packedByteLength(count, width);
+  return count * 4 + packedByteLength(count, width - 32);
 }

@@ -5,15 +5,15 @@ import type { FieldType } from "./field-type.ts";
 import { decodeFlags, encodeFlags } from "./flag-codec.ts";
 import { decodeXorDoubles, decodeFloats, encodeXorDoubles, encodeFloats } from "./float-codec.ts";
 import { decodeIntegers, encodeIntegers } from "./integer-codec.ts";
-import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
-import { columnKinds, summarizeNumbers } from "./summary.ts";
+import type { SeriesByteReader, SeriesByteWriter } from "./series-bytes.ts";
+import { columnKindMasks, summarizeNumbers } from "./summary.ts";
 import type { NumberSummary } from "./summary.ts";
 import { decodeStringColumn, encodeStringColumn } from "./text-codec.ts";
 import { corruptPointsError } from "./series-bytes.ts";
 
 /** The metadata of an encoded column, which is stored in the block's directory. */
 interface CodedColumn {
-  /** The `columnKinds` flags, without the type bits. */
+  /** The `columnKindMasks` flags, without the type bits. */
   readonly kind: number;
   /** The number of points that have a value. */
   readonly count: number;
@@ -26,13 +26,13 @@ interface Rows {
 }
 
 /** Encodes a range of a column's rows. At least one of the rows must have a value. */
-export function encodeColumn(writer: SeriesWriter, column: Column, rows: Rows): CodedColumn {
+export function encodeColumn(writer: SeriesByteWriter, column: Column, rows: Rows): CodedColumn {
   const { start, end } = rows;
   const present = column.present?.subarray(start, end);
   let count = end - start;
   let sparse = 0;
   if (present?.includes(0) === true) {
-    sparse = columnKinds.sparse;
+    sparse = columnKindMasks.sparse;
     encodeFlags(writer, present, count);
     count = present.reduce((sum, flag) => sum + flag, 0);
   }
@@ -52,15 +52,15 @@ export function encodeColumn(writer: SeriesWriter, column: Column, rows: Rows): 
   if (!(column.values instanceof Float64Array)) {
     const values = dense(column.values.slice(start, end), places);
     encodeXorDoubles(writer, new Float64Array(values.buffer), count);
-    return { kind: sparse | columnKinds.wide, count, summary: undefined };
+    return { kind: sparse | columnKindMasks.wide, count, summary: undefined };
   }
   const values = dense(column.values.subarray(start, end), places);
   if (column.type === fieldType.float) encodeFloats(writer, values, count);
   else encodeIntegers(writer, values, count);
   const summary = summarizeNumbers(values, count);
   if (summary === undefined) return { kind: sparse, count, summary };
-  const sum = summary.sum === undefined ? 0 : columnKinds.sum;
-  return { kind: sparse | columnKinds.summary | sum, count, summary };
+  const sum = summary.sum === undefined ? 0 : columnKindMasks.sum;
+  return { kind: sparse | columnKindMasks.summary | sum, count, summary };
 }
 
 /** Returns only the values that are present, without gaps. */
@@ -81,7 +81,7 @@ interface StoredColumn {
 }
 
 /** Decodes the output of encodeColumn(). Throws CORRUPTION if the bytes are invalid. */
-export function decodeColumn(reader: SeriesReader, column: StoredColumn): Column {
+export function decodeColumn(reader: SeriesByteReader, column: StoredColumn): Column {
   const { type, count, points } = column;
   const present = readPresence(reader, column);
   if (type === fieldType.string) {
@@ -100,7 +100,7 @@ export function decodeColumn(reader: SeriesReader, column: StoredColumn): Column
     const values = decodeFloats(reader, count);
     return { type, values: expandSparse(values, Float64Array, present), present };
   }
-  if ((column.kind & columnKinds.wide) !== 0) {
+  if ((column.kind & columnKindMasks.wide) !== 0) {
     const values = expandSparseBigInts(
       new BigInt64Array(decodeXorDoubles(reader, count).buffer),
       points,
@@ -113,8 +113,8 @@ export function decodeColumn(reader: SeriesReader, column: StoredColumn): Column
   return { type, values: expandSparse(values, Float64Array, present), present };
 }
 
-function readPresence(reader: SeriesReader, column: StoredColumn): PresenceFlags {
-  if ((column.kind & columnKinds.sparse) === 0) return undefined;
+function readPresence(reader: SeriesByteReader, column: StoredColumn): PresenceFlags {
+  if ((column.kind & columnKindMasks.sparse) === 0) return undefined;
   const present = decodeFlags(reader, column.points);
   let count = 0;
   for (const flag of present) count += flag;

@@ -3,10 +3,10 @@
  * first byte.
  */
 import { corruptPointsError } from "./series-bytes.ts";
-import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
+import type { SeriesByteReader, SeriesByteWriter } from "./series-bytes.ts";
 
 /** Writes the first `count` flags, 0 or 1. */
-export function encodeFlags(writer: SeriesWriter, flags: Uint8Array, count: number): void {
+export function encodeFlags(writer: SeriesByteWriter, flags: Uint8Array, count: number): void {
   writer.reserve((count + 7) >>> 3);
   const { bytes } = writer;
   let { at } = writer;
@@ -20,7 +20,7 @@ export function encodeFlags(writer: SeriesWriter, flags: Uint8Array, count: numb
 }
 
 /** Reads `count` flags. Throws CORRUPTION if the input is too short. */
-export function decodeFlags(reader: SeriesReader, count: number): Uint8Array {
+export function decodeFlags(reader: SeriesByteReader, count: number): Uint8Array {
   const length = (count + 7) >>> 3;
   if (length > reader.left) throw corruptPointsError("flags end too early");
   const bytes = reader.raw(length);

@@ -12,14 +12,14 @@
  */
 import {
   PACK_GROUP_SIZE,
-  packedGroupBytes,
+  packedGroupByteLength,
   loadPackedBytes,
   bitPack,
   bitUnpack,
 } from "./bit-pack.ts";
 import { decodeIntegers, encodeIntegers } from "./integer-codec.ts";
-import { corruptPointsError, SeriesWriter } from "./series-bytes.ts";
-import type { SeriesReader } from "./series-bytes.ts";
+import { corruptPointsError, SeriesByteWriter } from "./series-bytes.ts";
+import type { SeriesByteReader } from "./series-bytes.ts";
 
 const EXPONENT_MAX = 15;
 const BITS = 16;
@@ -29,10 +29,10 @@ const DECIMAL_BYTES = 4;
 const powers = Array.from({ length: EXPONENT_MAX + 1 }, (_, exponent) => 10 ** exponent);
 const lows = new Uint32Array(PACK_GROUP_SIZE);
 const highs = new Uint32Array(PACK_GROUP_SIZE);
-const trialWriter = new SeriesWriter();
+const trialWriter = new SeriesByteWriter();
 
 /** Writes the first `count` (at least 1) doubles. */
-export function encodeFloats(writer: SeriesWriter, values: Float64Array, count: number): void {
+export function encodeFloats(writer: SeriesByteWriter, values: Float64Array, count: number): void {
   const decimals = decimalsOf(values, count);
   if (decimals === undefined) return encodeXorDoubles(writer, values, count);
   const start = writer.at;
@@ -78,7 +78,11 @@ function isExact(integer: number, value: number, exponent: number): boolean {
 }
 
 /** Writes the first `count` doubles in the XOR encoding. */
-export function encodeXorDoubles(writer: SeriesWriter, values: Float64Array, count: number): void {
+export function encodeXorDoubles(
+  writer: SeriesByteWriter,
+  values: Float64Array,
+  count: number,
+): void {
   writer.u8(BITS);
   const bits = new Uint32Array(values.buffer, values.byteOffset, count * 2);
   const headers: (readonly [shift: number, width: number])[] = [];
@@ -141,7 +145,7 @@ function shiftRight(i: number, shift: number): void {
 /**
  * Decodes the output of encodeFloats() or encodeXorDoubles(). Throws CORRUPTION if it is invalid.
  */
-export function decodeFloats(reader: SeriesReader, count: number): Float64Array {
+export function decodeFloats(reader: SeriesByteReader, count: number): Float64Array {
   const kind = reader.u8();
   if (kind > BITS) throw corruptPointsError(`unknown encoding ${kind} of doubles`);
   if (kind === BITS) return decodeBitGroups(reader, count);
@@ -153,13 +157,13 @@ export function decodeFloats(reader: SeriesReader, count: number): Float64Array 
 }
 
 /** Decodes the output of encodeXorDoubles(). Throws CORRUPTION if it is invalid. */
-export function decodeXorDoubles(reader: SeriesReader, count: number): Float64Array {
+export function decodeXorDoubles(reader: SeriesByteReader, count: number): Float64Array {
   if (reader.u8() !== BITS) throw corruptPointsError("doubles are not bits");
   return decodeBitGroups(reader, count);
 }
 
 /** Decodes the output of encodeXorDoubles() that follows the kind byte. */
-function decodeBitGroups(reader: SeriesReader, count: number): Float64Array {
+function decodeBitGroups(reader: SeriesByteReader, count: number): Float64Array {
   const headers = readHeaders(reader, count);
   const bits = new Uint32Array(count * 2);
   let low = 0;
@@ -170,7 +174,7 @@ function decodeBitGroups(reader: SeriesReader, count: number): Float64Array {
     const shift = headers[start / (PACK_GROUP_SIZE / 2)] as number;
     const width = headers[start / (PACK_GROUP_SIZE / 2) + 1] as number;
     unpackBits(at, size, width);
-    at += packedGroupBytes(size, width);
+    at += packedGroupByteLength(size, width);
     for (let i = 0; i < size; i++) {
       const lowBits = lows[i] as number;
       const highBits = highs[i] as number;
@@ -187,14 +191,17 @@ function decodeBitGroups(reader: SeriesReader, count: number): Float64Array {
 }
 
 /** Returns the shift and width of each group, and loads the packed data for unpacking. */
-function readHeaders(reader: SeriesReader, count: number): Uint8Array {
+function readHeaders(reader: SeriesByteReader, count: number): Uint8Array {
   const headers = new Uint8Array(Math.ceil(count / PACK_GROUP_SIZE) * 2);
   let length = 0;
   for (let i = 0; i < headers.length; i += 2) {
     const shift = (headers[i] = reader.u8());
     const width = (headers[i + 1] = reader.u8());
     if (shift > 63 || width > 64 - shift) throw corruptPointsError(`doubles have ${width} bits`);
-    length += packedGroupBytes(Math.min(PACK_GROUP_SIZE, count - (i / 2) * PACK_GROUP_SIZE), width);
+    length += packedGroupByteLength(
+      Math.min(PACK_GROUP_SIZE, count - (i / 2) * PACK_GROUP_SIZE),
+      width,
+    );
   }
   loadPackedBytes(reader.bytes, reader.at, length);
   reader.at += length;

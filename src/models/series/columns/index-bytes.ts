@@ -14,7 +14,7 @@ export const LEB_BYTES_MAX = 5;
 const LOOP_BYTES_MAX = 40;
 
 /** A growable buffer that is reused for each row value. */
-export class IndexWriter {
+export class IndexByteWriter {
   bytes = Buffer.allocUnsafe(FIRST_BYTES);
   at = 0;
 
@@ -57,7 +57,7 @@ export class IndexWriter {
 }
 
 /** Reads a row value sequentially. */
-export class IndexReader {
+export class IndexByteReader {
   readonly bytes: Buffer;
   at: number;
 

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeIntegers, encodeIntegers } from "./integer-codec.ts";
-import { SeriesReader, SeriesWriter } from "./series-bytes.ts";
+import { SeriesByteReader, SeriesByteWriter } from "./series-bytes.ts";
 
 /** Checks that the integers survive a round trip, and returns their encoded size. */
 function bytesOf(values: readonly number[]): number {
-  const writer = new SeriesWriter();
+  const writer = new SeriesByteWriter();
   encodeIntegers(writer, Float64Array.from(values), values.length);
-  const reader = new SeriesReader(writer.written());
+  const reader = new SeriesByteReader(writer.written());
   assert.deepEqual([...decodeIntegers(reader, values.length)], values);
   assert.equal(reader.left, 0);
   return writer.at;

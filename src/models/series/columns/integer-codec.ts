@@ -19,13 +19,13 @@
 import {
   bitWidthOf,
   PACK_GROUP_SIZE,
-  packedGroupBytes,
+  packedGroupByteLength,
   loadPackedBytes,
-  loadedDoubles,
+  readLoadedDoubles,
   bitPack,
   bitUnpack,
 } from "./bit-pack.ts";
-import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
+import type { SeriesByteReader, SeriesByteWriter } from "./series-bytes.ts";
 import { corruptPointsError } from "./series-bytes.ts";
 
 const CONSTANT = 0;
@@ -51,7 +51,11 @@ interface Group {
 }
 
 /** Writes the first `count` (at least 1) safe integers. */
-export function encodeIntegers(writer: SeriesWriter, values: Float64Array, count: number): void {
+export function encodeIntegers(
+  writer: SeriesByteWriter,
+  values: Float64Array,
+  count: number,
+): void {
   const first = values[0] as number;
   const step = count === 1 ? 0 : stepOf(values, count);
   if (step !== undefined) {
@@ -113,7 +117,7 @@ function bitsOfRange(min: number, max: number): number {
   return range <= Number.MAX_SAFE_INTEGER ? bitWidthOf(range) : RAW_WIDTH;
 }
 
-function packGroup(writer: SeriesWriter, values: Float64Array, group: Group): void {
+function packGroup(writer: SeriesByteWriter, values: Float64Array, group: Group): void {
   const { start, end, base, width } = group;
   const count = end - start;
   if (width === RAW_WIDTH) {
@@ -133,7 +137,7 @@ function packGroup(writer: SeriesWriter, values: Float64Array, group: Group): vo
 }
 
 /** Decodes `count` integers that encodeIntegers() wrote. Throws CORRUPTION if they are invalid. */
-export function decodeIntegers(reader: SeriesReader, count: number): Float64Array {
+export function decodeIntegers(reader: SeriesByteReader, count: number): Float64Array {
   const kind = reader.u8();
   const first = reader.safeInteger();
   const values = new Float64Array(count);
@@ -148,7 +152,7 @@ export function decodeIntegers(reader: SeriesReader, count: number): Float64Arra
   return values;
 }
 
-function decodeGroups(reader: SeriesReader, values: Float64Array, first: number): void {
+function decodeGroups(reader: SeriesByteReader, values: Float64Array, first: number): void {
   const groups = Math.ceil(values.length / PACK_GROUP_SIZE);
   const kinds = new Uint8Array(groups);
   const bases = new Float64Array(groups);
@@ -160,7 +164,7 @@ function decodeGroups(reader: SeriesReader, values: Float64Array, first: number)
       throw corruptPointsError(`integers have ${width} bits`);
     kinds[i] = kind;
     bases[i] = reader.safeInteger();
-    length += packedGroupBytes(
+    length += packedGroupByteLength(
       Math.min(PACK_GROUP_SIZE, values.length - i * PACK_GROUP_SIZE),
       width,
     );
@@ -175,7 +179,7 @@ function decodeGroups(reader: SeriesReader, values: Float64Array, first: number)
     const kind = kinds[i] as number;
     const width = kind & (DELTAS - 1);
     const base = bases[i] as number;
-    if (width === RAW_WIDTH) copyRaw(values, start, loadedDoubles(at, count));
+    if (width === RAW_WIDTH) copyRaw(values, start, readLoadedDoubles(at, count));
     else {
       unpackGroup(at, count, width);
       const group = { start, count, base };
@@ -183,7 +187,7 @@ function decodeGroups(reader: SeriesReader, values: Float64Array, first: number)
       else if (kind < DELTAS) addBase(values, group);
       if (kind >= DELTAS) addDeltas(values, group, { before, isWide: width > 32 });
     }
-    at += packedGroupBytes(count, width);
+    at += packedGroupByteLength(count, width);
     before = values[start + count - 1] as number;
   }
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode } from "../../../../test/support/test-shard.ts";
-import { SeriesReader, SeriesWriter } from "./series-bytes.ts";
+import { SeriesByteReader, SeriesByteWriter } from "./series-bytes.ts";
 
 const sizes: readonly (readonly [value: number, bytes: number])[] = [
   [0, 1],
@@ -19,36 +19,36 @@ const sizes: readonly (readonly [value: number, bytes: number])[] = [
   [Number.MIN_SAFE_INTEGER, 9],
 ];
 
-test("SeriesWriter.integer() takes as few bytes as the integer needs", () => {
+test("SeriesByteWriter.integer() takes as few bytes as the integer needs", () => {
   for (const [value, bytes] of sizes) {
-    const writer = new SeriesWriter();
+    const writer = new SeriesByteWriter();
     writer.integer(value);
     assert.equal(writer.written().length, bytes, `${value}`);
-    assert.equal(new SeriesReader(writer.written()).integer(), value);
+    assert.equal(new SeriesByteReader(writer.written()).integer(), value);
   }
 });
 
-test("SeriesReader.integer() returns NaN for an unsafe integer and stores it in big", () => {
-  const writer = new SeriesWriter();
+test("SeriesByteReader.integer() returns NaN for an unsafe integer and stores it in big", () => {
+  const writer = new SeriesByteWriter();
   writer.bigInteger(-(2n ** 63n));
-  const reader = new SeriesReader(writer.written());
+  const reader = new SeriesByteReader(writer.written());
   assert.ok(Number.isNaN(reader.integer()));
   assert.equal(reader.big, -(2n ** 63n));
 });
 
-test("SeriesReader.double() round-trips every double", () => {
+test("SeriesByteReader.double() round-trips every double", () => {
   for (const value of [0, -0, 0.1, -1, 5e-324, Number.MAX_VALUE, 2 ** 31]) {
-    const writer = new SeriesWriter();
+    const writer = new SeriesByteWriter();
     writer.double(value);
-    assert.ok(Object.is(new SeriesReader(writer.written()).double(), value), `${value}`);
+    assert.ok(Object.is(new SeriesByteReader(writer.written()).double(), value), `${value}`);
   }
 });
 
-test("SeriesReader throws CORRUPTION at the end of input and for an invalid first byte", () => {
+test("SeriesByteReader throws CORRUPTION at the end of input and for an invalid first byte", () => {
   for (const bytes of [[], [0xf0], [0xf8, 1], [0xfa, 1, 2], [0xff], [0xfc, 0]]) {
-    const read = (): number => new SeriesReader(Uint8Array.from(bytes)).integer();
+    const read = (): number => new SeriesByteReader(Uint8Array.from(bytes)).integer();
     assert.throws(read, hasCode("CORRUPTION"), `${bytes}`);
   }
   const nan = Uint8Array.from([0xfb, 0, 0, 0, 0, 0, 0, 0xf8, 0x7f]);
-  assert.throws(() => new SeriesReader(nan).double(), hasCode("CORRUPTION"));
+  assert.throws(() => new SeriesByteReader(nan).double(), hasCode("CORRUPTION"));
 });

@@ -29,7 +29,7 @@ export function corruptPointsError(what: string): CronosError {
 }
 
 /** A growable buffer. The hot loops of chunk.ts reserve capacity once and then write directly. */
-export class SeriesWriter {
+export class SeriesByteWriter {
   bytes = Buffer.allocUnsafe(FIRST_BYTES);
   at = 0;
 
@@ -125,8 +125,8 @@ export function putDouble(bytes: Uint8Array, at: number, value: number): number 
   return at + 9;
 }
 
-/** Decodes the output of SeriesWriter. */
-export class SeriesReader {
+/** Decodes the output of SeriesByteWriter. */
+export class SeriesByteReader {
   readonly bytes: Buffer;
   readonly end: number;
   at = 0;

@@ -2,11 +2,11 @@
  * Column summaries (minimum, maximum and sum), which a query can read without decoding the values.
  */
 import { fieldType } from "./field-type.ts";
-import type { SeriesReader } from "./series-bytes.ts";
+import type { SeriesByteReader } from "./series-bytes.ts";
 import type { ColumnSummary } from "./series-scan.ts";
 
 /** The bit masks of a column's kind byte: the type in the low bits, and flags above it. */
-export const columnKinds = { type: 7, sparse: 8, summary: 16, sum: 32, wide: 64 } as const;
+export const columnKindMasks = { type: 7, sparse: 8, summary: 16, sum: 32, wide: 64 } as const;
 
 /** Shorter columns get no summary, because decoding them is as fast as reading one. */
 const SUMMARY_VALUES_MIN = 17;
@@ -40,16 +40,21 @@ export function summarizeNumbers(values: Float64Array, count: number): NumberSum
 
 /** Reads the summary of a column from a block's directory. */
 export function readColumnSummary(
-  reader: SeriesReader,
+  reader: SeriesByteReader,
   column: { readonly kind: number; readonly count: number },
 ): ColumnSummary | undefined {
   const { kind, count } = column;
-  if ((kind & columnKinds.summary) !== 0) {
+  if ((kind & columnKindMasks.summary) !== 0) {
     const min = reader.double();
     const max = reader.double();
-    return { count, min, max, sum: (kind & columnKinds.sum) === 0 ? undefined : reader.double() };
+    return {
+      count,
+      min,
+      max,
+      sum: (kind & columnKindMasks.sum) === 0 ? undefined : reader.double(),
+    };
   }
-  const type = kind & columnKinds.type;
+  const type = kind & columnKindMasks.type;
   if (type !== fieldType.string && type !== fieldType.boolean) return undefined;
   return { count, min: Number.NaN, max: Number.NaN, sum: undefined };
 }

@@ -6,7 +6,7 @@
  */
 import { decodeIntegers, encodeIntegers } from "./integer-codec.ts";
 import { corruptPointsError } from "./series-bytes.ts";
-import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
+import type { SeriesByteReader, SeriesByteWriter } from "./series-bytes.ts";
 
 const PLAIN = 0;
 const DICTIONARY = 1;
@@ -17,7 +17,7 @@ const DICTIONARY = 1;
 const REPEATED_MAX = 64 * 1024;
 
 /** Writes a non-empty list of strings. */
-export function encodeStringColumn(writer: SeriesWriter, texts: readonly string[]): void {
+export function encodeStringColumn(writer: SeriesByteWriter, texts: readonly string[]): void {
   const numbers = new Map<string, number>();
   let repeated = 0;
   for (const text of texts) {
@@ -43,7 +43,7 @@ export function encodeStringColumn(writer: SeriesWriter, texts: readonly string[
 }
 
 /** Decodes the output of encodeStringColumn(). Throws CORRUPTION if it is invalid. */
-export function decodeStringColumn(reader: SeriesReader, count: number): string[] {
+export function decodeStringColumn(reader: SeriesByteReader, count: number): string[] {
   const kind = reader.u8();
   if (kind === PLAIN) return decodePlain(reader, count);
   if (kind !== DICTIONARY) throw corruptPointsError(`unknown encoding ${kind} of strings`);
@@ -56,7 +56,7 @@ export function decodeStringColumn(reader: SeriesReader, count: number): string[
   });
 }
 
-function decodePlain(reader: SeriesReader, count: number): string[] {
+function decodePlain(reader: SeriesByteReader, count: number): string[] {
   return Array.from(decodeIntegers(reader, count), (length) => {
     if (length < 0 || length > reader.left) throw corruptPointsError("strings end too early");
     return reader.raw(length).toString("utf8");

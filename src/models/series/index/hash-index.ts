@@ -25,7 +25,7 @@ import { readKeyU32 } from "../../../base/key.ts";
 import { mixBits } from "../../../base/mix-bits.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { ENTRY_BYTES, ENTRY_WORDS, HashTable } from "./hash-table.ts";
+import { BYTES_PER_HASH_ENTRY, WORDS_PER_HASH_ENTRY, HashTable } from "./hash-table.ts";
 import type { HashedSeries, SeriesMatcher } from "./hash-table.ts";
 import { putUint32Array, readUint32Array } from "../columns/index-bytes.ts";
 import {
@@ -111,8 +111,11 @@ export class HashIndex {
     for (const [key, bytes] of view.range(newHashesPrefix, prefixEnd(newHashesPrefix))) {
       const sequence = readKeyU32(key, newHashesPrefix.length);
       const words = readUint32Array(bytes);
-      for (let at = 0; at < words.length; at += ENTRY_WORDS) {
-        const [hash = 0, measurementId = 0, seriesId = 0] = words.subarray(at, at + ENTRY_WORDS);
+      for (let at = 0; at < words.length; at += WORDS_PER_HASH_ENTRY) {
+        const [hash = 0, measurementId = 0, seriesId = 0] = words.subarray(
+          at,
+          at + WORDS_PER_HASH_ENTRY,
+        );
         this.#table.add({ hash, measurementId, seriesId });
       }
       if (sequence < this.#layout.until) this.#begunEntries = this.#table.count;
@@ -132,7 +135,7 @@ export class HashIndex {
     if (bytes === undefined) return 0;
     const entries = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     const lowest = hash & 0xff;
-    for (let at = 0; at < entries.length; at += ENTRY_BYTES) {
+    for (let at = 0; at < entries.length; at += BYTES_PER_HASH_ENTRY) {
       if (entries[at] !== lowest || entries.readUInt32LE(at) !== hash) continue;
       if (entries.readUInt32LE(at + 4) !== measurementId) continue;
       const found = entries.readUInt32LE(at + 8);
@@ -163,7 +166,7 @@ export class HashIndex {
 
   /** Writes the pending additions and removals as one row. */
   flush(tx: Transaction): void {
-    const words = this.#table.words.subarray(this.#written * ENTRY_WORDS);
+    const words = this.#table.words.subarray(this.#written * WORDS_PER_HASH_ENTRY);
     if (words.length === 0) return;
     putUint32Array(tx, newHashesKey(this.#sequence++), words);
     this.#written = this.#table.count;
@@ -234,7 +237,7 @@ export class HashIndex {
     const { words } = this.#table;
     const starts = new Uint32Array(2 ** bits + 1);
     for (let entry = 0; entry < entries; entry++) {
-      const next = bucketAt(words[entry * ENTRY_WORDS] as number, bits) + 1;
+      const next = bucketAt(words[entry * WORDS_PER_HASH_ENTRY] as number, bits) + 1;
       starts[next] = (starts[next] as number) + 1;
     }
     for (let i = 1; i < starts.length; i++) {
@@ -243,7 +246,7 @@ export class HashIndex {
     const places = starts.slice();
     const order = new Uint32Array(entries);
     for (let entry = 0; entry < entries; entry++) {
-      const bucket = bucketAt(words[entry * ENTRY_WORDS] as number, bits);
+      const bucket = bucketAt(words[entry * WORDS_PER_HASH_ENTRY] as number, bits);
       const place = places[bucket] as number;
       places[bucket] = place + 1;
       order[place] = entry;
@@ -264,13 +267,13 @@ export class HashIndex {
     const added = order.subarray(starts[done], starts[done + 1]);
     const entries = this.#merged(old ?? noBytes, added);
     if (filter !== undefined) {
-      for (let at = 0; at < entries.length; at += ENTRY_WORDS) {
+      for (let at = 0; at < entries.length; at += WORDS_PER_HASH_ENTRY) {
         const hash = entries[at] as number;
         addToBloomFilter(filter, hash, mixBits(hash));
       }
     }
-    const before = (old?.length ?? 0) / ENTRY_BYTES;
-    const after = entries.length / ENTRY_WORDS;
+    const before = (old?.length ?? 0) / BYTES_PER_HASH_ENTRY;
+    const after = entries.length / WORDS_PER_HASH_ENTRY;
     if (bits === nextBits && added.length === 0 && after === before) return { before, after };
     for (const [place, part] of splitBucket(entries, bits, nextBits).entries()) {
       const first = done * 2 ** (nextBits - bits);
@@ -286,10 +289,10 @@ export class HashIndex {
     const { words } = this.#table;
     const gone = new Set<number>();
     for (const entry of added) {
-      const at = entry * ENTRY_WORDS;
+      const at = entry * WORDS_PER_HASH_ENTRY;
       if ((words[at + 1] as number) >= DELETED_FLAG) gone.add(words[at + 2] as number);
     }
-    const merged = new Uint32Array(old.length / 4 + added.length * ENTRY_WORDS);
+    const merged = new Uint32Array(old.length / 4 + added.length * WORDS_PER_HASH_ENTRY);
     let end = 0;
     let alive = 0;
     const push = (hash: number, measurementId: number, seriesId: number): void => {
@@ -301,14 +304,14 @@ export class HashIndex {
       merged[end] = hash;
       merged[end + 1] = measurementId;
       merged[end + 2] = seriesId;
-      end += ENTRY_WORDS;
+      end += WORDS_PER_HASH_ENTRY;
     };
     const stored = readUint32Array(old);
-    for (let at = 0; at < stored.length; at += ENTRY_WORDS) {
+    for (let at = 0; at < stored.length; at += WORDS_PER_HASH_ENTRY) {
       push(stored[at] as number, stored[at + 1] as number, stored[at + 2] as number);
     }
     for (const entry of added) {
-      const at = entry * ENTRY_WORDS;
+      const at = entry * WORDS_PER_HASH_ENTRY;
       push(words[at] as number, words[at + 1] as number, words[at + 2] as number);
     }
     return merged.subarray(0, end);
@@ -341,18 +344,18 @@ function splitBucket(entries: Uint32Array, bits: number, nextBits: number): read
   if (bits === nextBits) return [entries];
   const last = 2 ** (nextBits - bits) - 1;
   const lengths = new Array<number>(last + 1).fill(0);
-  for (let at = 0; at < entries.length; at += ENTRY_WORDS) {
+  for (let at = 0; at < entries.length; at += WORDS_PER_HASH_ENTRY) {
     const part = bucketAt(entries[at] as number, nextBits) & last;
-    lengths[part] = (lengths[part] as number) + ENTRY_WORDS;
+    lengths[part] = (lengths[part] as number) + WORDS_PER_HASH_ENTRY;
   }
   const parts = lengths.map((length) => new Uint32Array(length));
   lengths.fill(0);
-  for (let at = 0; at < entries.length; at += ENTRY_WORDS) {
+  for (let at = 0; at < entries.length; at += WORDS_PER_HASH_ENTRY) {
     const place = bucketAt(entries[at] as number, nextBits) & last;
     const part = parts[place] as Uint32Array;
     const to = lengths[place] as number;
-    for (let i = 0; i < ENTRY_WORDS; i++) part[to + i] = entries[at + i] as number;
-    lengths[place] = to + ENTRY_WORDS;
+    for (let i = 0; i < WORDS_PER_HASH_ENTRY; i++) part[to + i] = entries[at + i] as number;
+    lengths[place] = to + WORDS_PER_HASH_ENTRY;
   }
   return parts;
 }

@@ -5,8 +5,8 @@
  */
 
 /** The number of 32-bit words in an entry: hash, measurement id and series id. */
-export const ENTRY_WORDS = 3;
-export const ENTRY_BYTES = 4 * ENTRY_WORDS;
+export const WORDS_PER_HASH_ENTRY = 3;
+export const BYTES_PER_HASH_ENTRY = 4 * WORDS_PER_HASH_ENTRY;
 const FIRST_ENTRIES = 1024;
 /** The minimum number of slots per entry, so that most failed lookups end at the first probe. */
 const SLOTS_EACH = 4;
@@ -22,7 +22,7 @@ export interface HashedSeries {
 export type SeriesMatcher = (seriesId: number) => boolean;
 
 export class HashTable {
-  #entries = new Uint32Array(FIRST_ENTRIES * ENTRY_WORDS);
+  #entries = new Uint32Array(FIRST_ENTRIES * WORDS_PER_HASH_ENTRY);
   /** Each slot holds an entry's index plus 1, or 0 if it is free. */
   #slots = new Int32Array(FIRST_ENTRIES * SLOTS_EACH);
   #count = 0;
@@ -33,11 +33,11 @@ export class HashTable {
 
   /** A view of the words of all entries, which is valid until the table changes. */
   get words(): Uint32Array {
-    return this.#entries.subarray(0, this.#count * ENTRY_WORDS);
+    return this.#entries.subarray(0, this.#count * WORDS_PER_HASH_ENTRY);
   }
 
   add({ hash, measurementId, seriesId }: HashedSeries): void {
-    const at = this.#count * ENTRY_WORDS;
+    const at = this.#count * WORDS_PER_HASH_ENTRY;
     if (at === this.#entries.length) this.#grow();
     this.#entries[at] = hash;
     this.#entries[at + 1] = measurementId;
@@ -51,7 +51,7 @@ export class HashTable {
     const slots = this.#slots;
     const mask = slots.length - 1;
     for (let slot = hash & mask; slots[slot] !== 0; slot = (slot + 1) & mask) {
-      const at = ((slots[slot] as number) - 1) * ENTRY_WORDS;
+      const at = ((slots[slot] as number) - 1) * WORDS_PER_HASH_ENTRY;
       if (entries[at] !== hash || entries[at + 1] !== measurementId) continue;
       const seriesId = entries[at + 2] as number;
       if (isSeries(seriesId)) return seriesId;
@@ -65,7 +65,7 @@ export class HashTable {
       // No entry was inserted after this one, so clearing its slot cannot break a probe chain.
       const entry = this.#count--;
       const mask = this.#slots.length - 1;
-      let slot = (this.#entries[(entry - 1) * ENTRY_WORDS] as number) & mask;
+      let slot = (this.#entries[(entry - 1) * WORDS_PER_HASH_ENTRY] as number) & mask;
       while (this.#slots[slot] !== entry) slot = (slot + 1) & mask;
       this.#slots[slot] = 0;
     }
@@ -73,11 +73,14 @@ export class HashTable {
 
   /** Removes the `count` oldest entries. */
   dropFirst(count: number): void {
-    const rest = this.#entries.slice(count * ENTRY_WORDS, this.#count * ENTRY_WORDS);
+    const rest = this.#entries.slice(
+      count * WORDS_PER_HASH_ENTRY,
+      this.#count * WORDS_PER_HASH_ENTRY,
+    );
     const left = this.#count - count;
     let length = FIRST_ENTRIES;
     while (length < left) length *= 2;
-    this.#entries = new Uint32Array(length * ENTRY_WORDS);
+    this.#entries = new Uint32Array(length * WORDS_PER_HASH_ENTRY);
     this.#entries.set(rest);
     this.#count = left;
     this.#fillSlots(length);
@@ -87,7 +90,7 @@ export class HashTable {
     const entries = new Uint32Array(this.#entries.length * 2);
     entries.set(this.#entries);
     this.#entries = entries;
-    this.#fillSlots(entries.length / ENTRY_WORDS);
+    this.#fillSlots(entries.length / WORDS_PER_HASH_ENTRY);
   }
 
   #fillSlots(entries: number): void {
@@ -98,7 +101,7 @@ export class HashTable {
   #put(entry: number): void {
     const slots = this.#slots;
     const mask = slots.length - 1;
-    let slot = (this.#entries[entry * ENTRY_WORDS] as number) & mask;
+    let slot = (this.#entries[entry * WORDS_PER_HASH_ENTRY] as number) & mask;
     while (slots[slot] !== 0) slot = (slot + 1) & mask;
     slots[slot] = entry + 1;
   }

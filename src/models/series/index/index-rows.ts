@@ -57,7 +57,7 @@ export function newHashesKey(sequence: number): Key {
 }
 
 /** Returns the key of the tag block that starts with the given series. */
-export function tagsKey(measurementId: number, seriesId: number): Key {
+export function tagBlockKey(measurementId: number, seriesId: number): Key {
   return joinKey(tagsPrefix, keyU32(measurementId) + keyU32(seriesId));
 }
 

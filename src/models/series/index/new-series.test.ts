@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { tagSegmentsPrefix } from "./index-rows.ts";
 import { NewSeriesBuffer } from "./new-series.ts";
-import type { UnknownSeries } from "./new-series.ts";
+import type { SeriesToCreate } from "./new-series.ts";
 import type { Tag } from "./series-tags.ts";
-import { StoredTags } from "./stored-tags.ts";
+import { StoredTagReader } from "./stored-tags.ts";
 import { idsWithValue, readTagSegments } from "./tag-segment.ts";
 
-function unknown(measurementId: number, ...tags: Tag[]): UnknownSeries {
+function unknown(measurementId: number, ...tags: Tag[]): SeriesToCreate {
   return { measurementId, tags, hash: 0 };
 }
 
@@ -43,7 +43,7 @@ test("NewSeriesBuffer writes tags, and segments for each tag of each measurement
   assert.deepEqual(idsOf(1, "h", "a"), [2]);
   assert.deepEqual(idsOf(2, "g", "a"), [4, 5]);
   assert.deepEqual(idsOf(2, "g", "b"), []);
-  const stored = new StoredTags();
+  const stored = new StoredTagReader();
   assert.deepEqual(stored.get(shard.tip, 2, 5), [
     ["g", "a"],
     ["r", "x"],
@@ -62,7 +62,7 @@ test("NewSeriesBuffer packs series that are created one at a time into shared ro
     });
   }
   assert.equal([...shard.tip.range("Si\x02", "Si\x03")].length, 4);
-  const tags = Array.from(new StoredTags().all(shard.tip, 1), ([tag]) => tag?.[1]);
+  const tags = Array.from(new StoredTagReader().all(shard.tip, 1), ([tag]) => tag?.[1]);
   assert.deepEqual(
     tags,
     Array.from({ length: 200 }, (_, i) => `${i + 1}`),

@@ -5,8 +5,8 @@
 import type { Key } from "../../../base/key.ts";
 import { keyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { IndexWriter } from "../columns/index-bytes.ts";
-import { tagKeyIfTruncated, tagSegmentsPrefix, tagsKey } from "./index-rows.ts";
+import { IndexByteWriter } from "../columns/index-bytes.ts";
+import { tagKeyIfTruncated, tagSegmentsPrefix, tagBlockKey } from "./index-rows.ts";
 import type { Tag } from "./series-tags.ts";
 import { readSeriesId } from "./stored-tags.ts";
 import { BLOCK_SERIES_MAX, readTagBlock, writeTagBlock } from "./tag-block.ts";
@@ -14,7 +14,7 @@ import type { TaggedSeries } from "./tag-block.ts";
 import { TagSegmentWriter } from "./tag-segment.ts";
 
 /** A series that does not exist yet. */
-export interface UnknownSeries {
+export interface SeriesToCreate {
   readonly measurementId: number;
   /** The tags as binary strings, sorted by key. */
   readonly tags: readonly Tag[];
@@ -30,7 +30,7 @@ interface Addition {
 }
 
 /** The segment number to use for the new segments, and a callback for each of them. */
-export interface NewSegments {
+export interface NewTagSegmentOptions {
   readonly number: number;
   /** Called with the segment key prefix of each tag that received a new segment. */
   readonly onSegment: (prefix: Key) => void;
@@ -38,13 +38,13 @@ export interface NewSegments {
 
 export class NewSeriesBuffer {
   readonly #additions = new Map<number, Addition>();
-  readonly #writer = new IndexWriter();
+  readonly #writer = new IndexByteWriter();
   /** The tags of all buffered series, indexed by series id minus `#firstId`. */
   #tags: (readonly Tag[])[] = [];
   #firstId = 0;
 
   /** Buffers a series. Ids must be consecutive and ascending. */
-  add({ measurementId, tags }: UnknownSeries, id: number, isOld: boolean): void {
+  add({ measurementId, tags }: SeriesToCreate, id: number, isOld: boolean): void {
     if (this.#tags.length === 0) this.#firstId = id;
     this.#tags.push(tags);
     let addition = this.#additions.get(measurementId);
@@ -60,7 +60,7 @@ export class NewSeriesBuffer {
   }
 
   /** Writes the rows of the buffered series and clears the buffer. */
-  flush(tx: Transaction, segments: NewSegments): void {
+  flush(tx: Transaction, segments: NewTagSegmentOptions): void {
     for (const [measurementId, { isOld, series }] of this.#additions) {
       this.#writeTags(tx, measurementId, isOld ? withLastBlock(tx, measurementId, series) : series);
       for (const [key, values] of valuesOf(series)) {
@@ -85,7 +85,7 @@ export class NewSeriesBuffer {
   #writeTags(tx: Transaction, measurementId: number, series: readonly TaggedSeries[]): void {
     const writer = this.#writer;
     for (let place = 0; place < series.length;) {
-      const key = tagsKey(measurementId, (series[place] as TaggedSeries).id);
+      const key = tagBlockKey(measurementId, (series[place] as TaggedSeries).id);
       place = writeTagBlock(writer, series, place);
       tx.put(key, writer.written());
     }
@@ -104,8 +104,8 @@ function withLastBlock(
   const room = BLOCK_SERIES_MAX - series.length;
   const firstId = series[0]?.id ?? 0;
   if (room <= 0) return series;
-  const start = tagsKey(measurementId, 0);
-  const [row] = tx.range(start, tagsKey(measurementId, firstId), { reverse: true, limit: 1 });
+  const start = tagBlockKey(measurementId, 0);
+  const [row] = tx.range(start, tagBlockKey(measurementId, firstId), { reverse: true, limit: 1 });
   const last = row === undefined ? [] : readTagBlock(readSeriesId(row[0]), row[1]);
   return last.length > room ? series : [...last, ...series];
 }

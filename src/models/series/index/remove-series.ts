@@ -6,8 +6,8 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { putSeriesTombstones } from "./series-tombstones.ts";
 import type { HashIndex } from "./hash-index.ts";
-import { IndexWriter } from "../columns/index-bytes.ts";
-import { tagsKey } from "./index-rows.ts";
+import { IndexByteWriter } from "../columns/index-bytes.ts";
+import { tagBlockKey } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { hasId, lowerBoundOfId } from "./series-ids.ts";
 import { TagsHasher } from "./series-tags.ts";
@@ -47,13 +47,13 @@ function removeTags(
   { measurementId, ids }: Omit<SeriesToRemove, "hashes">,
   note: (series: TaggedSeries) => void,
 ): void {
-  const writer = new IndexWriter();
+  const writer = new IndexByteWriter();
   for (const { key, series } of blocksWith(tx, measurementId, ids)) {
     for (const each of series) if (hasId(ids, each.id)) note(each);
     const after = series.filter(({ id }) => !hasId(ids, id));
     tx.delete(key);
     for (let place = 0; place < after.length;) {
-      const next = tagsKey(measurementId, (after[place] as TaggedSeries).id);
+      const next = tagBlockKey(measurementId, (after[place] as TaggedSeries).id);
       place = writeTagBlock(writer, after, place);
       tx.put(next, writer.written());
     }
@@ -74,14 +74,14 @@ function* blocksWith(
   const last = ids.at(-1) ?? 0;
   const isDense = last - (ids[0] ?? 0) < ids.length * SPAN_EACH;
   for (let at = 0; at < ids.length;) {
-    const end = tagsKey(measurementId, (ids[at] as number) + 1);
-    const [row] = tx.range(tagsKey(measurementId, 0), end, { reverse: true, limit: 1 });
+    const end = tagBlockKey(measurementId, (ids[at] as number) + 1);
+    const [row] = tx.range(tagBlockKey(measurementId, 0), end, { reverse: true, limit: 1 });
     const start = row?.[0] ?? end;
     // Scan consecutive rows if the ids are close together, because that is far faster than seeking
     // each id.
     const limit = isDense ? Number.POSITIVE_INFINITY : 1;
     let next = at + 1;
-    for (const [key, bytes] of tx.range(start, tagsKey(measurementId, last + 1), { limit })) {
+    for (const [key, bytes] of tx.range(start, tagBlockKey(measurementId, last + 1), { limit })) {
       const series = readTagBlock(readSeriesId(key), bytes);
       const from = lowerBoundOfId(ids, series[0]?.id ?? 0);
       next = Math.max(next, lowerBoundOfId(ids, (series.at(-1)?.id ?? 0) + 1));

@@ -9,7 +9,7 @@ import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import type { ReadView, Snapshot } from "../../../store/base-tree.ts";
 import { SeriesIndex } from "./series-index.ts";
-import type { WorkStep } from "./series-index.ts";
+import type { BackgroundWorkStep } from "./series-index.ts";
 import type { Tag } from "./series-tags.ts";
 
 type Model = ReadonlyMap<number, { readonly measurementId: number; readonly tags: readonly Tag[] }>;
@@ -22,7 +22,7 @@ class Pair {
   #parts: TestShard;
   #index: SeriesIndex;
   /** The pending background work, if any. */
-  #work: WorkStep | undefined;
+  #work: BackgroundWorkStep | undefined;
   #lastId = 0;
   readonly #held: { readonly snapshot: Snapshot; readonly model: Model }[] = [];
 
@@ -33,7 +33,7 @@ class Pair {
 
   #open(): SeriesIndex {
     this.#work = undefined;
-    const runWork = (step: WorkStep): Promise<void> => {
+    const runWork = (step: BackgroundWorkStep): Promise<void> => {
       this.#work = step;
       // The promise never resolves, because the test runs the steps itself in work().
       return new Promise(() => {});

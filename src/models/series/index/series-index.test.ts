@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openTestShard, formatRows, nextTick } from "../../../../test/support/test-shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { SeriesIndex } from "./series-index.ts";
-import type { WorkStep } from "./series-index.ts";
+import type { BackgroundWorkStep } from "./series-index.ts";
 import type { Tag } from "./series-tags.ts";
 import { toBinaryString } from "./series-tags.ts";
 
@@ -26,7 +26,7 @@ async function openIndex(): Promise<{
   add(...series: Readonly<Record<string, string>>[]): number[];
 }> {
   const { shard } = await openTestShard();
-  const runWork = async (step: WorkStep): Promise<void> => {
+  const runWork = async (step: BackgroundWorkStep): Promise<void> => {
     await nextTick();
     while (shard.run(step));
   };

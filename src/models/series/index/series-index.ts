@@ -32,7 +32,7 @@ import {
   tagSegmentsPrefix,
 } from "./index-rows.ts";
 import { TagValueCursor } from "./tag-value-cursor.ts";
-import type { UnknownSeries } from "./new-series.ts";
+import type { SeriesToCreate } from "./new-series.ts";
 import { NewSeriesBuffer } from "./new-series.ts";
 import { removeSeriesRows } from "./remove-series.ts";
 import { RenamedTags } from "./renamed-tags.ts";
@@ -47,7 +47,7 @@ import {
   TagsHasher,
   fromBinaryString,
 } from "./series-tags.ts";
-import { StoredTags } from "./stored-tags.ts";
+import { StoredTagReader } from "./stored-tags.ts";
 import { TagSegmentMerger } from "./tag-segment-merger.ts";
 import { idsWithValue, readTagSegments, tagsWithSegments } from "./tag-segment.ts";
 
@@ -75,10 +75,10 @@ const PURGE_DIVISOR = 4;
 const RESUMED_MIN = 10_000;
 
 /** Runs one step of background work. Returns false if there is nothing left to do. */
-export type WorkStep = (tx: Transaction) => boolean;
+export type BackgroundWorkStep = (tx: Transaction) => boolean;
 
 /** Runs steps until the work is done or a step fails, and then resolves. */
-export type BackgroundWorkRunner = (step: WorkStep) => Promise<void>;
+export type BackgroundWorkRunner = (step: BackgroundWorkStep) => Promise<void>;
 
 /** The maximum number of tag keys for which a sample series is cached. */
 const SAMPLE_SERIES_MAX = 100_000;
@@ -94,7 +94,7 @@ export interface SeriesIndexOptions {
 export class SeriesIndex implements DerivedState {
   readonly #counts = new Map<number, SeriesCounts>();
   readonly #new = new NewSeriesBuffer();
-  readonly #stored = new StoredTags();
+  readonly #stored = new StoredTagReader();
   readonly #renamed = new RenamedTags();
   readonly #hasher = new TagsHasher();
   readonly #hashes: HashIndex;
@@ -158,7 +158,7 @@ export class SeriesIndex implements DerivedState {
     return this.#renamed.storedName(measurementId, toBinaryString(key));
   }
 
-  /** Converts a stored tag name, such as one in an UnknownSeries, to the name that users see. */
+  /** Converts a stored tag name, such as one in an SeriesToCreate, to the name that users see. */
   tagName(measurementId: number, stored: string): string {
     return fromBinaryString(this.#renamed.visibleName(measurementId, stored));
   }
@@ -249,7 +249,7 @@ export class SeriesIndex implements DerivedState {
    * for create() if there is no such series. Series that are not flushed yet are visible only to
    * the operation that created them.
    */
-  lookUp(view: ReadView, measurementId: number, tags: readonly Tag[]): number | UnknownSeries {
+  lookUp(view: ReadView, measurementId: number, tags: readonly Tag[]): number | SeriesToCreate {
     const sorted = sortedTags(this.#renamed.storedTags(measurementId, tags));
     const hash = this.#hasher.hash(measurementId, sorted);
     const found = this.#hashes.find(view, { hash, measurementId }, (id) => {
@@ -263,7 +263,7 @@ export class SeriesIndex implements DerivedState {
    * Creates a series and returns its id. `series` must come from lookUp() in the same operation and
    * must not have been created since. The operation must call flush() before it ends.
    */
-  create(tx: Transaction, series: UnknownSeries): number {
+  create(tx: Transaction, series: SeriesToCreate): number {
     this.#beginChange(tx);
     const { measurementId, hash } = series;
     const { count, gone } = this.#countsOf(measurementId);

@@ -5,7 +5,7 @@
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Catalog, SeriesDatabase } from "../catalog/catalog.ts";
 import type { Measurement } from "../catalog/measurement.ts";
-import type { UnknownSeries } from "./new-series.ts";
+import type { SeriesToCreate } from "./new-series.ts";
 import type { SeriesIndex } from "./series-index.ts";
 import { fromBinaryString } from "./series-tags.ts";
 
@@ -63,7 +63,7 @@ export class SeriesLimits {
    * Returns the InfluxDB 1.x error message if the series exceeds a limit. Otherwise counts the
    * series and returns undefined.
    */
-  refusal(place: LimitScope, series: UnknownSeries): string | undefined {
+  refusal(place: LimitScope, series: SeriesToCreate): string | undefined {
     const { database } = place;
     const count = this.#seriesIn(database);
     const max = Math.min(this.#max.series || Infinity, this.quota?.seriesMax(database) ?? Infinity);
@@ -91,7 +91,7 @@ export class SeriesLimits {
     this.#added.clear();
   }
 
-  #valuesRefusal({ view, measurement }: LimitScope, { tags }: UnknownSeries): string | undefined {
+  #valuesRefusal({ view, measurement }: LimitScope, { tags }: SeriesToCreate): string | undefined {
     const max = this.#max.valuesPerTag;
     const fresh: (readonly [key: string, tag: string])[] = [];
     for (const [key, value] of tags) {

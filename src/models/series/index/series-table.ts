@@ -12,7 +12,7 @@ const FIRST_SLOTS = 16;
 /** The multiplier for Fibonacci hashing, which scatters consecutive ids. */
 const MULTIPLIER = 0x9e3779b1;
 
-export class SeriesTable {
+export class NewestRowBySeries {
   #ids = new Uint32Array(FIRST_SLOTS);
   /** Each slot holds a row plus 1, 0 if its series no longer has a row, or NO_ROW if it is free. */
   #rows = new Int32Array(FIRST_SLOTS).fill(NO_ROW);

@@ -7,7 +7,7 @@ import type { Key } from "../../../base/key.ts";
 import { keyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { IndexReader, IndexWriter } from "../columns/index-bytes.ts";
+import { IndexByteReader, IndexByteWriter } from "../columns/index-bytes.ts";
 import { seriesCountKey, measurementTombstonesPrefix, prefixEnd } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { emptySeriesIds, unionIds } from "./series-ids.ts";
@@ -38,7 +38,7 @@ export function readSeriesCounts(value: Uint8Array | undefined): SeriesCounts {
 
 /** Stores tombstones for `ids`, which must be ascending and must not have tombstones yet. */
 export function putSeriesTombstones(tx: Transaction, measurementId: number, ids: SeriesIds): void {
-  const writer = new IndexWriter();
+  const writer = new IndexByteWriter();
   let before = 0;
   for (const id of ids) {
     writer.leb(id - before);
@@ -67,7 +67,7 @@ export function readSeriesTombstones(view: ReadView, measurementId: number): Ser
 }
 
 function decodeIds(bytes: Uint8Array): SeriesIds {
-  const reader = new IndexReader(bytes);
+  const reader = new IndexByteReader(bytes);
   const ids = new Uint32Array(bytes.length);
   let count = 0;
   for (let id = 0; !reader.isDone; ids[count++] = id) id += reader.leb();

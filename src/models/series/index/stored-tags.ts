@@ -4,18 +4,18 @@
  */
 import { readKeyU32 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { tagsKey } from "./index-rows.ts";
+import { tagBlockKey } from "./index-rows.ts";
 import type { Tag } from "./series-tags.ts";
-import { TagBlock } from "./tag-block.ts";
+import { TagBlockReader } from "./tag-block.ts";
 
 interface BlockPosition {
   /** The reference is weak because a snapshot retains memory. */
   readonly view: WeakRef<ReadView>;
   readonly measurementId: number;
-  readonly block: TagBlock;
+  readonly block: TagBlockReader;
 }
 
-export class StoredTags {
+export class StoredTagReader {
   #position: BlockPosition | undefined;
 
   /**
@@ -40,10 +40,10 @@ export class StoredTags {
    * Yields the binary-string tags of all series of a measurement in id order, reusing the array.
    */
   *all(view: ReadView, measurementId: number): Iterable<readonly Tag[]> {
-    const start = tagsKey(measurementId, 0);
-    const end = tagsKey(measurementId + 1, 0);
+    const start = tagBlockKey(measurementId, 0);
+    const end = tagBlockKey(measurementId + 1, 0);
     for (const [key, bytes] of view.range(start, end)) {
-      const block = new TagBlock(readSeriesId(key), bytes);
+      const block = new TagBlockReader(readSeriesId(key), bytes);
       while (block.next()) yield block.tags;
     }
   }
@@ -55,11 +55,15 @@ export class StoredTags {
 }
 
 /** Returns the block that would contain the series, if there is one. */
-function blockWith(view: ReadView, measurementId: number, seriesId: number): TagBlock | undefined {
-  const start = tagsKey(measurementId, 0);
-  const end = tagsKey(measurementId, seriesId + 1);
+function blockWith(
+  view: ReadView,
+  measurementId: number,
+  seriesId: number,
+): TagBlockReader | undefined {
+  const start = tagBlockKey(measurementId, 0);
+  const end = tagBlockKey(measurementId, seriesId + 1);
   for (const [key, bytes] of view.range(start, end, { reverse: true, limit: 1 })) {
-    return new TagBlock(readSeriesId(key), bytes);
+    return new TagBlockReader(readSeriesId(key), bytes);
   }
   return undefined;
 }

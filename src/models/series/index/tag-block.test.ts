@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { IndexWriter } from "../columns/index-bytes.ts";
+import { IndexByteWriter } from "../columns/index-bytes.ts";
 import type { Tag } from "./series-tags.ts";
-import { BLOCK_SERIES_MAX, readTagBlock, TagBlock, writeTagBlock } from "./tag-block.ts";
+import { BLOCK_SERIES_MAX, readTagBlock, TagBlockReader, writeTagBlock } from "./tag-block.ts";
 import type { TaggedSeries } from "./tag-block.ts";
 
 const tagSets: readonly (readonly Tag[])[] = [
@@ -31,7 +31,7 @@ test("readTagBlock reverses writeTagBlock, and blocks stay within their size lim
   const series = Array.from({ length: 150 }, (_, i): TaggedSeries => {
     return { id: 1000 + i * i, tags: tagSets[i % tagSets.length] ?? [] };
   });
-  const writer = new IndexWriter();
+  const writer = new IndexByteWriter();
   const read: TaggedSeries[] = [];
   for (let place = 0; place < series.length;) {
     const first = series[place]?.id ?? 0;
@@ -43,8 +43,8 @@ test("readTagBlock reverses writeTagBlock, and blocks stay within their size lim
   assert.deepEqual(read, series);
 });
 
-test("TagBlock.seek moves forward to existing series", () => {
-  const writer = new IndexWriter();
+test("TagBlockReader.seek moves forward to existing series", () => {
+  const writer = new IndexByteWriter();
   const ids = [5, 6, 9];
   writeTagBlock(
     writer,
@@ -52,7 +52,7 @@ test("TagBlock.seek moves forward to existing series", () => {
     0,
   );
   const found = [4, 5, 6, 7, 9, 10].map((id) => {
-    const block = new TagBlock(5, writer.written());
+    const block = new TagBlockReader(5, writer.written());
     return block.seek(id) && block.tags[0]?.[1] === `${id}`;
   });
   assert.deepEqual(found, [false, true, true, false, true, false]);

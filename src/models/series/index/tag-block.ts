@@ -9,14 +9,14 @@
  *
  * Numbers are LEB128. Keys and values are raw bytes, and tags are sorted by key.
  */
-import type { IndexWriter } from "../columns/index-bytes.ts";
-import { IndexReader } from "../columns/index-bytes.ts";
+import type { IndexByteWriter } from "../columns/index-bytes.ts";
+import { IndexByteReader } from "../columns/index-bytes.ts";
 import type { Tag } from "./series-tags.ts";
 
 /** The maximum number of series in a block. A lookup decodes half of them on average. */
 export const BLOCK_SERIES_MAX = 64;
 /** The size in bytes at which a block is considered full. */
-export const BLOCK_BYTES_FULL = 8 * 1024;
+export const TAG_BLOCK_TARGET_BYTES = 8 * 1024;
 
 const noTags: readonly Tag[] = [];
 
@@ -28,7 +28,7 @@ export interface TaggedSeries {
 
 /** Writes one block of series beginning at `start`, and returns the index of the first one left. */
 export function writeTagBlock(
-  writer: IndexWriter,
+  writer: IndexByteWriter,
   series: readonly TaggedSeries[],
   start: number,
 ): number {
@@ -37,7 +37,7 @@ export function writeTagBlock(
   let before = series[start]?.id ?? 0;
   let last = noTags;
   const end = Math.min(series.length, start + BLOCK_SERIES_MAX);
-  while (place < end && writer.at < BLOCK_BYTES_FULL) {
+  while (place < end && writer.at < TAG_BLOCK_TARGET_BYTES) {
     const { id, tags } = series[place++] as TaggedSeries;
     writer.leb(id - before);
     writer.leb(tags.length);
@@ -48,7 +48,7 @@ export function writeTagBlock(
   return place;
 }
 
-function writeTag(writer: IndexWriter, tag: Tag, before: Tag | undefined): void {
+function writeTag(writer: IndexByteWriter, tag: Tag, before: Tag | undefined): void {
   if (tag === before) return writer.leb(0);
   const [key, value] = tag;
   const isKeySame = before !== undefined && before[0] === key;
@@ -63,14 +63,14 @@ function writeTag(writer: IndexWriter, tag: Tag, before: Tag | undefined): void 
 }
 
 /** Iterates over the series of a block. */
-export class TagBlock {
-  readonly #reader: IndexReader;
+export class TagBlockReader {
+  readonly #reader: IndexByteReader;
   readonly #tags: Tag[] = [];
   #id: number;
   #isBegun = false;
 
   constructor(firstId: number, bytes: Uint8Array) {
-    this.#reader = new IndexReader(bytes);
+    this.#reader = new IndexByteReader(bytes);
     this.#id = firstId;
   }
 
@@ -111,7 +111,7 @@ export class TagBlock {
 
 /** Decodes all series of a block. */
 export function readTagBlock(firstId: number, bytes: Uint8Array): TaggedSeries[] {
-  const block = new TagBlock(firstId, bytes);
+  const block = new TagBlockReader(firstId, bytes);
   const series: TaggedSeries[] = [];
   while (block.next()) series.push({ id: block.id, tags: block.tags.slice() });
   return series;

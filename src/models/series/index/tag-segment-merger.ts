@@ -19,7 +19,7 @@ import type { SeriesTombstones } from "./series-tombstones.ts";
 import { readSegmentMeasurementId, prefixEnd } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { hasId } from "./series-ids.ts";
-import type { ValueBlock } from "./value-block.ts";
+import type { ValueBlockReader } from "./value-block.ts";
 import {
   mergedSegmentEntries,
   readTagSegment,
@@ -37,7 +37,7 @@ const ENTRY_COST = 4;
 /** The maximum number of tags whose new segments are counted. */
 const COUNTED_MAX = 50_000;
 
-export interface MergerOptions {
+export interface TagSegmentMergerOptions {
   /** Returns a number for a new segment. */
   readonly nextSegment: (tx: Transaction) => number;
   /** Called in the operation that completes a purge, with the number of tombstones removed. */
@@ -53,7 +53,7 @@ interface Purge {
 }
 
 export class TagSegmentMerger {
-  readonly #options: MergerOptions;
+  readonly #options: TagSegmentMergerOptions;
   /** The number of segments that each tag has received since its last merge. */
   readonly #counts = new Map<Key, number>();
   /** The segment key prefixes of the tags that are due for a merge. */
@@ -62,7 +62,7 @@ export class TagSegmentMerger {
   #purge: Purge | undefined;
   #merge: Merge | undefined;
 
-  constructor(options: MergerOptions) {
+  constructor(options: TagSegmentMergerOptions) {
     this.#options = options;
   }
 
@@ -186,7 +186,7 @@ class Merge {
     return false;
   }
 
-  #add(tx: Transaction, entry: ValueBlock): void {
+  #add(tx: Transaction, entry: ValueBlockReader): void {
     const { count, value } = entry;
     if (count > this.#ids.length) this.#ids = new Uint32Array(count);
     entry.copyIds(this.#ids, 0);

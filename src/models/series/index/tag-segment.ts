@@ -18,7 +18,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { SegmentCursor } from "../../segments/merged-cursors.ts";
 import { MergedCursors } from "../../segments/merged-cursors.ts";
-import { IndexReader, IndexWriter } from "../columns/index-bytes.ts";
+import { IndexByteReader, IndexByteWriter } from "../columns/index-bytes.ts";
 import {
   segmentBlocksPrefix,
   prefixEnd,
@@ -26,7 +26,7 @@ import {
   measurementSegmentsPrefix,
 } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
-import { ValueBlock, ValueBlockWriter } from "./value-block.ts";
+import { ValueBlockReader, ValueBlockWriter } from "./value-block.ts";
 
 /** The size in bytes at which a block is considered full. */
 const BLOCK_BYTES = 8 * 1024;
@@ -51,7 +51,7 @@ export interface TagSegment {
 }
 
 export function readTagSegment(key: Key, bytes: Uint8Array): TagSegment {
-  const reader = new IndexReader(bytes);
+  const reader = new IndexByteReader(bytes);
   const state = reader.leb();
   const name = reader.binary(reader.leb());
   const seriesCount = reader.leb();
@@ -107,7 +107,7 @@ export class TagSegmentWriter {
   readonly key: Key;
   readonly #name: string;
   readonly #entries = new ValueBlockWriter();
-  readonly #separators = new IndexWriter();
+  readonly #separators = new IndexByteWriter();
   #ids = new Uint32Array(FIRST_IDS);
   #count = 0;
   #isSorted = true;
@@ -150,8 +150,8 @@ export class TagSegmentWriter {
     tx.put(this.key, head.written());
   }
 
-  #head(state: number): IndexWriter {
-    const head = new IndexWriter();
+  #head(state: number): IndexByteWriter {
+    const head = new IndexByteWriter();
     head.leb(state);
     head.leb(this.#name.length);
     head.binary(this.#name);
@@ -193,7 +193,7 @@ export class TagSegmentWriter {
 /** Iterates over the entries of a segment. */
 export class TagSegmentCursor implements SegmentCursor {
   readonly #segment: TagSegment;
-  #block: ValueBlock | undefined;
+  #block: ValueBlockReader | undefined;
   #next = 0;
 
   constructor(segment: TagSegment) {
@@ -201,8 +201,8 @@ export class TagSegmentCursor implements SegmentCursor {
   }
 
   /** The current entry. */
-  get entry(): ValueBlock {
-    return this.#block as ValueBlock;
+  get entry(): ValueBlockReader {
+    return this.#block as ValueBlockReader;
   }
 
   /** Advances to the next entry, or returns false at the end. The segment must not have changed. */
@@ -228,11 +228,11 @@ export class TagSegmentCursor implements SegmentCursor {
     return this.entry.compare(value) === 0;
   }
 
-  #open(view: ReadView, number: number): ValueBlock | undefined {
+  #open(view: ReadView, number: number): ValueBlockReader | undefined {
     const { isInline, bytes, at, key } = this.#segment;
-    if (isInline) return number === 0 ? new ValueBlock(bytes, at) : undefined;
+    if (isInline) return number === 0 ? new ValueBlockReader(bytes, at) : undefined;
     const block = view.get(segmentBlocksPrefix(key) + keyU32(number));
-    return block === undefined ? undefined : new ValueBlock(block);
+    return block === undefined ? undefined : new ValueBlockReader(block);
   }
 }
 
@@ -247,7 +247,7 @@ export function mergedSegmentEntries(
 
 /** Returns the number of the last block whose separator is less than `value`, or 0 if none is. */
 function blockOf({ bytes, at }: TagSegment, value: string): number {
-  const reader = new IndexReader(bytes, at);
+  const reader = new IndexByteReader(bytes, at);
   let block = 0;
   for (let number = 0; !reader.isDone; number++) {
     const length = reader.leb();
@@ -258,7 +258,7 @@ function blockOf({ bytes, at }: TagSegment, value: string): number {
 }
 
 /** Consumes a string of `length` bytes and returns whether it sorts before `value`. */
-function isBefore(reader: IndexReader, length: number, value: string): boolean {
+function isBefore(reader: IndexByteReader, length: number, value: string): boolean {
   const { bytes, at } = reader;
   reader.at += length;
   const end = Math.min(length, value.length);

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { ValueBlock, ValueBlockWriter } from "./value-block.ts";
+import { ValueBlockReader, ValueBlockWriter } from "./value-block.ts";
 
-test("ValueBlock reads back values and ids, and compares in string order", () => {
+test("ValueBlockReader reads back values and ids, and compares in string order", () => {
   const ids = fc
     .uniqueArray(fc.nat({ max: 0xffffffff }), { minLength: 1, maxLength: 40 })
     .map((list) => Uint32Array.from(list).sort());
@@ -14,7 +14,7 @@ test("ValueBlock reads back values and ids, and compares in string order", () =>
       const sorted = entries.toSorted(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
       writer.clear();
       for (const [each, its] of sorted) writer.add(each, its);
-      const block = new ValueBlock(Buffer.concat([Buffer.from("at"), writer.written()]), 2);
+      const block = new ValueBlockReader(Buffer.concat([Buffer.from("at"), writer.written()]), 2);
       for (const [each, its] of sorted) {
         assert.ok(block.next());
         assert.equal(block.value, each);

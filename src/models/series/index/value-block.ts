@@ -9,7 +9,7 @@
  */
 import { commonPrefixLength } from "../../../base/key.ts";
 import { writeVarint } from "../../../base/protobuf.ts";
-import { IndexReader, IndexWriter, LEB_BYTES_MAX } from "../columns/index-bytes.ts";
+import { IndexByteReader, IndexByteWriter, LEB_BYTES_MAX } from "../columns/index-bytes.ts";
 import type { SeriesIds } from "./series-ids.ts";
 
 const FIRST_VALUE_BYTES = 64;
@@ -18,7 +18,7 @@ const LOOP_BYTES_MAX = 40;
 
 /** Appends entries to a block. */
 export class ValueBlockWriter {
-  readonly #writer = new IndexWriter();
+  readonly #writer = new IndexByteWriter();
   #last = "";
 
   /** Resets the writer for a new block. */
@@ -69,8 +69,8 @@ export class ValueBlockWriter {
 }
 
 /** Iterates over the entries of a block. */
-export class ValueBlock {
-  readonly #reader: IndexReader;
+export class ValueBlockReader {
+  readonly #reader: IndexByteReader;
   #bytes = Buffer.allocUnsafe(FIRST_VALUE_BYTES);
   #length = 0;
   #value: string | undefined;
@@ -80,7 +80,7 @@ export class ValueBlock {
 
   /** The entries start at offset `at` of `bytes`. */
   constructor(bytes: Uint8Array, at = 0) {
-    this.#reader = new IndexReader(bytes, at);
+    this.#reader = new IndexByteReader(bytes, at);
   }
 
   /** The current entry's value, as a binary string. */
@@ -96,7 +96,7 @@ export class ValueBlock {
   /** The smallest series id in the current entry. */
   get firstId(): number {
     if (this.#count === 1) return this.#firstId;
-    return new IndexReader(this.#reader.bytes, this.#idsAt).leb();
+    return new IndexByteReader(this.#reader.bytes, this.#idsAt).leb();
   }
 
   /** Advances to the next entry. Returns false at the end. */

@@ -11,7 +11,7 @@ const INITIAL_ROWS = 1024;
 const INITIAL_FIELDS = 8192;
 
 /** The series and time of a row. */
-export interface RowIdentity {
+export interface RowSeriesAndTime {
   readonly measurementId: number;
   readonly seriesId: number;
   readonly seconds: number;
@@ -69,7 +69,7 @@ export class BatchBuilder implements WriteBatch {
   }
 
   /** Completes the row. If a field was added more than once, its last value wins. */
-  endRow({ measurementId, seriesId, seconds, nanos }: RowIdentity): void {
+  endRow({ measurementId, seriesId, seconds, nanos }: RowSeriesAndTime): void {
     this.addRow(measurementId, seriesId);
     this.setTime(seconds, nanos);
   }

@@ -10,7 +10,7 @@ import { FastLineParser } from "./fast-line-parser.ts";
 import { hashKey, SeriesKeyCache } from "./key-cache.ts";
 import { byte } from "./line-scan.ts";
 import type { LineSource } from "./line-source.ts";
-import { GroupShape, MeasurementShape } from "./measurement-shape.ts";
+import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-shape.ts";
 
 /** The maximum number of shard groups exported per measurement, around the one written last. */
 const EXPORTED_GROUPS_MAX = 32;
@@ -31,11 +31,11 @@ interface GroupMetadata {
 /** Exports the cached metadata of the series that occur in `source`. */
 export function exportParserMetadata(
   source: LineSource,
-  keys: SeriesKeyCache<MeasurementShape>,
+  keys: SeriesKeyCache<MeasurementFieldLayout>,
 ): LineParserMetadata {
   const { bytes, database, policy } = source;
   const series = new Map<number, LineParserMetadata["series"][number]>();
-  const shapes = new Set<MeasurementShape>();
+  const shapes = new Set<MeasurementFieldLayout>();
   for (let start = 0; start < bytes.length;) {
     const end = endOfKey(bytes, start);
     const hash = hashKey(bytes, start, { end, seed: database.id });
@@ -52,12 +52,15 @@ export function exportParserMetadata(
   return { databaseId: database.id, series: [...series.values()], groups };
 }
 
-function groupsNear({ groups, current }: MeasurementShape): GroupShape[] {
-  const first = Math.max(0, groups.indexOf(current as GroupShape) - EXPORTED_GROUPS_MAX / 2);
+function groupsNear({ groups, current }: MeasurementFieldLayout): ShardGroupFieldLayout[] {
+  const first = Math.max(
+    0,
+    groups.indexOf(current as ShardGroupFieldLayout) - EXPORTED_GROUPS_MAX / 2,
+  );
   return groups.slice(first, first + EXPORTED_GROUPS_MAX);
 }
 
-function groupsOf(shape: MeasurementShape, policyId: number) {
+function groupsOf(shape: MeasurementFieldLayout, policyId: number) {
   const { measurement } = shape;
   return groupsNear(shape).flatMap(({ group, slots }): GroupMetadata[] => {
     const fields = Array.from(slots, ([raw, { id, type }]) => [raw, id, type] as const);
@@ -72,8 +75,8 @@ function endOfKey(bytes: Buffer, start: number): number {
 }
 
 export class CachedLineParser {
-  readonly #keys = new SeriesKeyCache<MeasurementShape>();
-  readonly #shapes = new Map<number, MeasurementShape>();
+  readonly #keys = new SeriesKeyCache<MeasurementFieldLayout>();
+  readonly #shapes = new Map<number, MeasurementFieldLayout>();
   readonly #fast = new FastLineParser(this.#keys, { shapeOf: () => undefined, seriesOf: () => -1 });
   /** The number of cached shard groups, summed over all measurements. */
   groupCount = 0;
@@ -82,7 +85,7 @@ export class CachedLineParser {
     for (const { measurementId, group, fields } of groups) {
       const shape = this.#shapeOf(measurementId, databaseId);
       if (!shape.selectGroup(group.policyId, group.from)) {
-        shape.add(new GroupShape(group, []));
+        shape.add(new ShardGroupFieldLayout(group, []));
         this.groupCount++;
       }
       for (const [raw, id, type] of fields) {
@@ -130,10 +133,10 @@ export class CachedLineParser {
     return -1;
   }
 
-  #shapeOf(id: number, databaseId: number): MeasurementShape {
+  #shapeOf(id: number, databaseId: number): MeasurementFieldLayout {
     let shape = this.#shapes.get(id);
     if (shape === undefined) {
-      shape = new MeasurementShape(new Measurement({ id, databaseId, name: "" }, {}));
+      shape = new MeasurementFieldLayout(new Measurement({ id, databaseId, name: "" }, {}));
       this.#shapes.set(id, shape);
     }
     return shape;

@@ -8,7 +8,7 @@ import { FastLineParser } from "./fast-line-parser.ts";
 import { fieldType } from "../columns/field-type.ts";
 import { hashKey, SeriesKeyCache } from "./key-cache.ts";
 import { Measurement } from "../catalog/measurement.ts";
-import { GroupShape, MeasurementShape } from "./measurement-shape.ts";
+import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-shape.ts";
 import { nanosecondPrecision } from "../catalog/precision.ts";
 import { WriteReport } from "./write-report.ts";
 
@@ -17,9 +17,14 @@ const lengths = { duration: 0n, shardDuration: 0n, windowHours: 1 };
 const policy = { id: 1, name: "p", replication: 1, ...lengths };
 
 function readFast(text: string): number {
-  const keys = new SeriesKeyCache<MeasurementShape>();
-  const shape = new MeasurementShape(new Measurement({ id: 1, databaseId: 1, name: "m" }, {}));
-  const group = new GroupShape({ policyId: policy.id, from: 0, to: 2e9, isOld: false }, []);
+  const keys = new SeriesKeyCache<MeasurementFieldLayout>();
+  const shape = new MeasurementFieldLayout(
+    new Measurement({ id: 1, databaseId: 1, name: "m" }, {}),
+  );
+  const group = new ShardGroupFieldLayout(
+    { policyId: policy.id, from: 0, to: 2e9, isOld: false },
+    [],
+  );
   group.remember("f", { id: 0, type: fieldType.float });
   group.remember("i", { id: 1, type: fieldType.integer });
   group.remember("s", { id: 2, type: fieldType.string });

@@ -7,13 +7,17 @@
  */
 import { assert } from "../../../base/assert.ts";
 import type { BatchBuilder } from "./batch-builder.ts";
-import { hasSpecialByte, wordViewOf } from "./byte-words.ts";
+import { hasSpaceControlOrBackslash, wordViewOf } from "./byte-words.ts";
 import { fieldType } from "../columns/field-type.ts";
 import type { HashedKey, SeriesKeyCache } from "./key-cache.ts";
-import { hashSeed, hashStep } from "./key-cache.ts";
+import { initialHashOfSeed, hashStep } from "./key-cache.ts";
 import { byte, KEY_BYTES_MAX, LINE_FIELDS_MAX } from "./line-scan.ts";
 import type { LineSource } from "./line-source.ts";
-import type { FieldSlot, GroupShape, MeasurementShape } from "./measurement-shape.ts";
+import type {
+  CachedLineField,
+  ShardGroupFieldLayout,
+  MeasurementFieldLayout,
+} from "./measurement-shape.ts";
 import { inferPrecision } from "../catalog/precision.ts";
 import { beyondRetentionMessage } from "./write-report.ts";
 
@@ -42,18 +46,18 @@ const DIGITS_SMALL = 9;
 /** Resolves uncached series keys without escapes for the fast parser. It may decline a key. */
 export interface SeriesKeyResolver {
   /** Returns the cached field layout of a measurement, whose name is a binary string. */
-  shapeOf(source: LineSource, name: string): MeasurementShape | undefined;
+  shapeOf(source: LineSource, name: string): MeasurementFieldLayout | undefined;
   /**
    * Finds or creates the series whose tags start at `tagsStart`. Returns -1 to decline the line.
    */
-  seriesOf(key: HashedKey, shape: MeasurementShape, tagsStart: number): number;
+  seriesOf(key: HashedKey, shape: MeasurementFieldLayout, tagsStart: number): number;
 }
 
 /** If the key and fields are shorter than this, the key length limit need not be checked. */
 const BYTES_SAFE = 60_000;
 
 export class FastLineParser {
-  readonly #keys: SeriesKeyCache<MeasurementShape>;
+  readonly #keys: SeriesKeyCache<MeasurementFieldLayout>;
   readonly #newKeys: SeriesKeyResolver;
   #source: LineSource | undefined;
   #batch: BatchBuilder | undefined;
@@ -74,7 +78,7 @@ export class FastLineParser {
   #timeStart = 0;
   #timeLength = 0;
 
-  constructor(keys: SeriesKeyCache<MeasurementShape>, newKeys: SeriesKeyResolver) {
+  constructor(keys: SeriesKeyCache<MeasurementFieldLayout>, newKeys: SeriesKeyResolver) {
     this.#keys = keys;
     this.#newKeys = newKeys;
   }
@@ -87,7 +91,7 @@ export class FastLineParser {
     this.#bytes = source.bytes;
     this.#words = wordViewOf(source.bytes);
     this.#end = source.bytes.length;
-    this.#seed = hashSeed(source.database.id);
+    this.#seed = initialHashOfSeed(source.database.id);
     this.#key.bytes = source.bytes;
   }
 
@@ -138,7 +142,7 @@ export class FastLineParser {
    * Returns whether the parsed fields exist in the point's shard group. They are parsed again if
    * the previous line belonged to a group with different fields.
    */
-  #isInGroup(batch: BatchBuilder, shape: MeasurementShape, fieldsStart: number): boolean {
+  #isInGroup(batch: BatchBuilder, shape: MeasurementFieldLayout, fieldsStart: number): boolean {
     const { current } = shape;
     if (!shape.selectGroup(batch.policyId, this.#seconds)) return false;
     if (shape.current === current || shape.current?.hasAll(batch) === true) return true;
@@ -163,7 +167,7 @@ export class FastLineParser {
    * Returns the cached field layout of the line's measurement, or undefined for comments and blank
    * lines.
    */
-  #shapeAt(source: LineSource, start: number, nameEnd: number): MeasurementShape | undefined {
+  #shapeAt(source: LineSource, start: number, nameEnd: number): MeasurementFieldLayout | undefined {
     const first = this.#bytes[start] as number;
     if (nameEnd === start || first <= byte.space || first === byte.hash) return undefined;
     return this.#newKeys.shapeOf(source, this.#bytes.toString("latin1", start, nameEnd));
@@ -181,7 +185,7 @@ export class FastLineParser {
     let i = start;
     for (; i + 4 <= limit; i += 4) {
       const word = words.getInt32(i, true);
-      if (hasSpecialByte(word)) break;
+      if (hasSpaceControlOrBackslash(word)) break;
       hash = hashStep(hash, word);
     }
     const end = this.#endOfKey(i, limit);
@@ -212,7 +216,11 @@ export class FastLineParser {
   }
 
   /** Parses the fields and returns the position just after them. */
-  #readFields(batch: BatchBuilder, shape: GroupShape | undefined, start: number): number {
+  #readFields(
+    batch: BatchBuilder,
+    shape: ShardGroupFieldLayout | undefined,
+    start: number,
+  ): number {
     if (shape === undefined) return DECLINED;
     const bytes = this.#bytes;
     const { order } = shape;
@@ -232,7 +240,7 @@ export class FastLineParser {
     return DECLINED;
   }
 
-  #isNamed({ raw, words }: FieldSlot, at: number): boolean {
+  #isNamed({ raw, words }: CachedLineField, at: number): boolean {
     const bytes = this.#bytes;
     const { length } = raw;
     if (at + length >= this.#end) return false;
@@ -243,7 +251,7 @@ export class FastLineParser {
     return bytes[at + length] === EQUALS;
   }
 
-  #findSlot(shape: GroupShape, start: number): FieldSlot | undefined {
+  #findSlot(shape: ShardGroupFieldLayout, start: number): CachedLineField | undefined {
     const bytes = this.#bytes;
     for (let i = start; i < this.#end; i++) {
       switch (bytes[i]) {
@@ -264,7 +272,7 @@ export class FastLineParser {
   /**
    * Parses a value. It handles only short integers (the common case) itself, so V8 can inline it.
    */
-  #readValue(batch: BatchBuilder, slot: FieldSlot, start: number): number {
+  #readValue(batch: BatchBuilder, slot: CachedLineField, start: number): number {
     if (slot.type !== fieldType.integer) return this.#readAnyValue(batch, slot, start);
     const bytes = this.#bytes;
     const end = Math.min(this.#end, start + DIGITS_SMALL);
@@ -281,7 +289,7 @@ export class FastLineParser {
     return this.#readAnyValue(batch, slot, start);
   }
 
-  #readAnyValue(batch: BatchBuilder, slot: FieldSlot, at: number): number {
+  #readAnyValue(batch: BatchBuilder, slot: CachedLineField, at: number): number {
     const code = at < this.#end ? (this.#bytes[at] as number) : 0;
     if ((code >= ZERO && code <= NINE) || code === byte.minus) {
       return this.#readNumber(batch, slot, at);
@@ -292,7 +300,7 @@ export class FastLineParser {
   }
 
   /** Parses digits with an optional decimal point or an integer suffix (i or u). */
-  #readNumber(batch: BatchBuilder, slot: FieldSlot, start: number): number {
+  #readNumber(batch: BatchBuilder, slot: CachedLineField, start: number): number {
     const bytes = this.#bytes;
     const end = this.#end;
     const isNegative = bytes[start] === byte.minus;
@@ -335,7 +343,7 @@ export class FastLineParser {
     return this.#endOfValue(i);
   }
 
-  #readString(batch: BatchBuilder, slot: FieldSlot, start: number): number {
+  #readString(batch: BatchBuilder, slot: CachedLineField, start: number): number {
     if (slot.type !== fieldType.string) return DECLINED;
     const bytes = this.#bytes;
     let high = 0;
@@ -351,7 +359,7 @@ export class FastLineParser {
     return DECLINED;
   }
 
-  #readBoolean(batch: BatchBuilder, slot: FieldSlot, start: number): number {
+  #readBoolean(batch: BatchBuilder, slot: CachedLineField, start: number): number {
     if (slot.type !== fieldType.boolean) return DECLINED;
     const first = this.#bytes[start];
     const isTrue = first === byte.lowerT || first === byte.upperT;

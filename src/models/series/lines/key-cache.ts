@@ -18,14 +18,14 @@ const KEY_BYTES_MAX = 3 * 1024 * 1024;
 const ENTRIES_MAX = 1 << 16;
 
 /** The measurement and series that a key identifies. */
-export interface KeyedSeries<M> {
+export interface CachedSeriesEntry<M> {
   readonly measurement: M;
   readonly seriesId: number;
 }
 
 /** Hashes a range of bytes. `seed` identifies the database. */
 export function hashKey(bytes: Uint8Array, start: number, { end, seed }: HashEnd): number {
-  let hash = hashSeed(seed);
+  let hash = initialHashOfSeed(seed);
   let i = start;
   for (; i + 4 <= end; i += 4) {
     const low = (bytes[i] as number) | ((bytes[i + 1] as number) << 8);
@@ -51,7 +51,7 @@ export function hashStep(hash: number, value: number): number {
 }
 
 /** Returns the initial hash value for a seed. */
-export function hashSeed(seed: number): number {
+export function initialHashOfSeed(seed: number): number {
   return Math.imul(seed ^ 0x811c9dc5, 0x85ebca6b) | 0;
 }
 
@@ -73,7 +73,7 @@ export class SeriesKeyCache<M> {
   }
 
   /** Adds a key after a cache miss. */
-  add(key: HashedKey, series: KeyedSeries<M>): void {
+  add(key: HashedKey, series: CachedSeriesEntry<M>): void {
     this.#tableOf(key).add(key, series);
   }
 
@@ -113,7 +113,7 @@ class AgingTable<M> {
     return measurement;
   }
 
-  add(key: HashedKey, series: KeyedSeries<M>): void {
+  add(key: HashedKey, series: CachedSeriesEntry<M>): void {
     if (!this.#young.hasCapacity(key.end - key.start)) {
       this.#old = this.#young;
       this.#young = new KeyTable();
@@ -166,7 +166,10 @@ class KeyTable<M> {
     }
   }
 
-  add({ bytes, start, end, hash }: HashedKey, { measurement, seriesId }: KeyedSeries<M>): void {
+  add(
+    { bytes, start, end, hash }: HashedKey,
+    { measurement, seriesId }: CachedSeriesEntry<M>,
+  ): void {
     const entry = this.#measurements.length;
     if (entry === this.#hashes.length) this.#grow();
     this.#measurements.push(measurement);

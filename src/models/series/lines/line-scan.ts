@@ -9,7 +9,7 @@
  * byte, whereas series keys check whether the previous byte is a backslash.
  */
 import { unescapeName, unescapeTag } from "./line-text.ts";
-import { percentDecodeName, encodedKeyPrefix } from "./series-key.ts";
+import { percentDecodeName, percentEncodedKeyPrefix } from "./series-key.ts";
 
 export const byte = {
   tab: 9,
@@ -44,7 +44,7 @@ export interface ByteSpan {
 }
 
 /** The positions of a tag's key and value in a line. */
-export interface TagSpan {
+export interface TagByteRanges {
   readonly key: ByteSpan;
   readonly value: ByteSpan;
 }
@@ -56,7 +56,7 @@ export interface LineParts {
   /** Whether the key is percent-encoded (see series-key.ts). */
   readonly isEncoded: boolean;
   readonly measurement: ByteSpan;
-  readonly tags: readonly TagSpan[];
+  readonly tags: readonly TagByteRanges[];
   readonly fields: ByteSpan;
   /** The timestamp, which is an empty range if the line has none. */
   readonly time: ByteSpan;
@@ -140,7 +140,7 @@ export function skipWhitespace(bytes: Buffer, start: number, end: number): numbe
  */
 export function scanLine(bytes: Buffer, start: number, end: number): LineParts | string {
   const isEncoded = bytes[start] === byte.comma && bytes[start + 1] === byte.percent;
-  const key = scanKey(bytes, isEncoded ? start + encodedKeyPrefix.length : start, end);
+  const key = scanKey(bytes, isEncoded ? start + percentEncodedKeyPrefix.length : start, end);
   if (typeof key === "string") return key;
   if (hasDuplicate(bytes, key.tags, isEncoded)) return "duplicate tags";
   const keyBytes = key.end - start;
@@ -159,7 +159,7 @@ export function scanLine(bytes: Buffer, start: number, end: number): LineParts |
 interface KeyParts {
   readonly end: number;
   readonly measurement: ByteSpan;
-  readonly tags: readonly TagSpan[];
+  readonly tags: readonly TagByteRanges[];
 }
 
 function scanKey(bytes: Buffer, start: number, end: number): KeyParts | string {
@@ -171,7 +171,7 @@ function scanKey(bytes: Buffer, start: number, end: number): KeyParts | string {
     if (bytes[i] === byte.comma || bytes[i] === byte.space) break;
   }
   const measurement = { start, end: i };
-  const tags: TagSpan[] = [];
+  const tags: TagByteRanges[] = [];
   while (bytes[i] === byte.comma) {
     const tag = scanTag(bytes, i + 1, end);
     if (typeof tag === "string") return tag;
@@ -190,7 +190,7 @@ function endOfKey(bytes: Buffer, from: number, end: number): number {
   return i;
 }
 
-function scanTag(bytes: Buffer, start: number, end: number): TagSpan | string {
+function scanTag(bytes: Buffer, start: number, end: number): TagByteRanges | string {
   const first = start < end ? bytes[start] : byte.space;
   if (first === byte.space || first === byte.comma || first === byte.equals) {
     return "missing tag key";
@@ -217,7 +217,7 @@ function scanTag(bytes: Buffer, start: number, end: number): TagSpan | string {
   return { key, value: { start: valueStart, end: i } };
 }
 
-function hasDuplicate(bytes: Buffer, tags: readonly TagSpan[], isEncoded: boolean): boolean {
+function hasDuplicate(bytes: Buffer, tags: readonly TagByteRanges[], isEncoded: boolean): boolean {
   if (isEncoded) {
     const keys = keyTexts(bytes, tags).map((key) => percentDecodeName(unescapeTag(key)));
     return new Set(keys).size < tags.length;
@@ -232,7 +232,7 @@ function hasDuplicate(bytes: Buffer, tags: readonly TagSpan[], isEncoded: boolea
   return false;
 }
 
-function keyTexts(bytes: Buffer, tags: readonly TagSpan[]): string[] {
+function keyTexts(bytes: Buffer, tags: readonly TagByteRanges[]): string[] {
   return tags.map(({ key }) => binaryStringAt(bytes, key.start, key.end));
 }
 

@@ -34,8 +34,8 @@ import {
   binaryStringAt,
 } from "./line-scan.ts";
 import { timeColumnName, unescapeName, unescapeString, unescapeTag } from "./line-text.ts";
-import { GroupShape, MeasurementShape } from "./measurement-shape.ts";
-import type { FieldSlot } from "./measurement-shape.ts";
+import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-shape.ts";
+import type { CachedLineField } from "./measurement-shape.ts";
 import type { Field, Measurement } from "../catalog/measurement.ts";
 import type { PointTime } from "../catalog/precision.ts";
 import { FastTagParser } from "./fast-tag-parser.ts";
@@ -59,7 +59,7 @@ import { beyondRetentionMessage } from "./write-report.ts";
 import { FIELDS_MAX } from "../catalog/catalog.ts";
 
 /** The limits of one slice of a request body. The slice ends when any of them is reached. */
-export interface SliceLimits {
+export interface ParseSliceLimits {
   readonly lines: number;
   readonly bytes: number;
   /** Called every few lines: returns whether the slice has taken long enough. */
@@ -89,8 +89,8 @@ export class LineWriter implements SeriesKeyResolver {
   readonly limits: SeriesLimits;
   readonly #catalog: Catalog;
   readonly #index: SeriesIndex;
-  readonly #keys = new SeriesKeyCache<MeasurementShape>();
-  readonly #shapes = new Map<number, MeasurementShape>();
+  readonly #keys = new SeriesKeyCache<MeasurementFieldLayout>();
+  readonly #shapes = new Map<number, MeasurementFieldLayout>();
   readonly #fast = new FastLineParser(this.#keys, this);
   readonly #tags = new FastTagParser();
   /** The generation for which the caches are valid. Setting it to "" invalidates them. */
@@ -103,7 +103,7 @@ export class LineWriter implements SeriesKeyResolver {
   /** The start times, in seconds, of the shard groups that the current readSlice() call created. */
   #newGroups = new Set<number>();
   /** The shard groups that gained fields in the current readSlice() call. */
-  readonly #changed = new Map<GroupShape, Measurement>();
+  readonly #changed = new Map<ShardGroupFieldLayout, Measurement>();
 
   constructor(options: LineWriterOptions) {
     this.#catalog = options.catalog;
@@ -115,7 +115,7 @@ export class LineWriter implements SeriesKeyResolver {
    * Parses lines starting at `from` into the batch, within the operation that will store it.
    * Returns the start of the next slice, which is at or past the end of the body when done.
    */
-  readSlice(slice: OpenSlice, from: number, limits: SliceLimits): number {
+  readSlice(slice: OpenSlice, from: number, limits: ParseSliceLimits): number {
     this.#clearStaleCaches();
     const { source, batch, tx } = slice;
     const { bytes, report } = source;
@@ -244,11 +244,11 @@ export class LineWriter implements SeriesKeyResolver {
     return undefined;
   }
 
-  #shapeOf({ tx, source }: OpenSlice, name: string): MeasurementShape {
+  #shapeOf({ tx, source }: OpenSlice, name: string): MeasurementFieldLayout {
     const measurement = this.#catalog.ensureMeasurement(tx, source.database, name);
     let shape = this.#shapes.get(measurement.id);
     if (shape === undefined) {
-      this.#shapes.set(measurement.id, (shape = new MeasurementShape(measurement)));
+      this.#shapes.set(measurement.id, (shape = new MeasurementFieldLayout(measurement)));
     }
     return shape;
   }
@@ -256,18 +256,22 @@ export class LineWriter implements SeriesKeyResolver {
   /**
    * Returns the measurement's fields in the shard group of `second`, creating the group if needed.
    */
-  #groupOf({ tx, source }: OpenSlice, shape: MeasurementShape, second: number): GroupShape {
+  #groupOf(
+    { tx, source }: OpenSlice,
+    shape: MeasurementFieldLayout,
+    second: number,
+  ): ShardGroupFieldLayout {
     if (!shape.selectGroup(source.policy.id, second)) {
       const known = shardGroupAt(tx, source.policy.id, second);
       const group = known ?? createShardGroup(tx, source.policy, second);
       if (known === undefined) this.#newGroups.add(group.from);
-      shape.add(new GroupShape(group, fieldIdsInGroup(tx, group, shape.measurement)));
+      shape.add(new ShardGroupFieldLayout(group, fieldIdsInGroup(tx, group, shape.measurement)));
       if (++this.#groups >= GROUPS_MAX) this.#generation = "";
       // Invalidate the caches if the operation is undone, because the shard group may then no
       // longer exist.
       tx.onUndone(() => (this.#generation = ""));
     }
-    return shape.current as GroupShape;
+    return shape.current as ShardGroupFieldLayout;
   }
 
   #typeConflictMessage(
@@ -297,7 +301,7 @@ export class LineWriter implements SeriesKeyResolver {
    * Returns the parser's cache entry of a field in a shard group, adding the field to the group if
    * necessary.
    */
-  #addFieldToGroup({ tx }: OpenSlice, { shape, group, field }: FieldInGroup): FieldSlot {
+  #addFieldToGroup({ tx }: OpenSlice, { shape, group, field }: FieldInGroup): CachedLineField {
     const { measurement } = shape;
     const name = fromBinaryString(unescapeName(field.raw));
     const { type } = field;
@@ -317,13 +321,13 @@ export class LineWriter implements SeriesKeyResolver {
   }
 
   /** Implements `SeriesKeyResolver`: returns the cached field layout of a measurement. */
-  shapeOf({ database }: LineSource, name: string): MeasurementShape | undefined {
+  shapeOf({ database }: LineSource, name: string): MeasurementFieldLayout | undefined {
     const measurement = this.#catalog.measurement(database, fromBinaryString(name));
     return measurement === undefined ? undefined : this.#shapes.get(measurement.id);
   }
 
   /** Implements `SeriesKeyResolver`: finds or creates the series of a key, or returns -1. */
-  seriesOf(key: HashedKey, shape: MeasurementShape, tagsStart: number): number {
+  seriesOf(key: HashedKey, shape: MeasurementFieldLayout, tagsStart: number): number {
     const slice = this.#slice as OpenSlice;
     const tags = this.#tags.read(slice.source.bytes, tagsStart, key.end);
     if (tags === undefined) return -1;
@@ -336,7 +340,7 @@ export class LineWriter implements SeriesKeyResolver {
   /** Returns the id of the series, or the reason why it cannot be created. */
   #seriesOf(
     slice: OpenSlice,
-    shape: MeasurementShape,
+    shape: MeasurementFieldLayout,
     { key, tags }: { readonly key: ByteSpan; readonly tags: readonly Tag[] },
   ): number | string {
     const { bytes, database } = slice.source;
@@ -353,7 +357,7 @@ export class LineWriter implements SeriesKeyResolver {
 
   #ensure(
     { tx, source }: OpenSlice,
-    { measurement }: MeasurementShape,
+    { measurement }: MeasurementFieldLayout,
     tags: readonly Tag[],
   ): number | string {
     const { pending } = measurement;
@@ -376,8 +380,8 @@ export interface LineField {
 }
 
 interface FieldInGroup {
-  readonly shape: MeasurementShape;
-  readonly group: GroupShape;
+  readonly shape: MeasurementFieldLayout;
+  readonly group: ShardGroupFieldLayout;
   readonly field: LineField;
 }
 
@@ -386,8 +390,8 @@ type FieldVariant = Pick<Field, "id" | "type">;
 
 /** Returns the field variant that a shard group uses, or undefined if its type is not fixed yet. */
 function variantInGroup(
-  { measurement }: MeasurementShape,
-  group: GroupShape,
+  { measurement }: MeasurementFieldLayout,
+  group: ShardGroupFieldLayout,
   raw: string,
 ): Field | undefined {
   const forms = measurement.variantsOf(fromBinaryString(unescapeName(raw)));
@@ -409,7 +413,11 @@ function acceptsType(known: FieldVariant | undefined, { type }: LineField): bool
   return known.type === fieldType.float && isNumberType(type);
 }
 
-function addValue(batch: BatchBuilder, { id, type }: FieldSlot, value: LineField["value"]): void {
+function addValue(
+  batch: BatchBuilder,
+  { id, type }: CachedLineField,
+  value: LineField["value"],
+): void {
   if (typeof value === "string") batch.addText(id, value);
   else if (typeof value === "bigint" && type !== fieldType.float) batch.addInteger(id, value, type);
   else batch.addNumber(id, type, Number(value));

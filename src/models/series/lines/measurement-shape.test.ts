@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Measurement } from "../catalog/measurement.ts";
-import { GroupShape, MeasurementShape } from "./measurement-shape.ts";
+import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-shape.ts";
 
-test("MeasurementShape finds the shard group of a time among those of several policies", () => {
-  const shape = new MeasurementShape(new Measurement({ id: 1, databaseId: 1, name: "m" }, {}));
+test("MeasurementFieldLayout finds the shard group of a time among those of several policies", () => {
+  const shape = new MeasurementFieldLayout(
+    new Measurement({ id: 1, databaseId: 1, name: "m" }, {}),
+  );
   assert.equal(shape.selectGroup(1, 5), false);
   for (const [policyId, from] of [
     [2, 0],
@@ -14,7 +16,7 @@ test("MeasurementShape finds the shard group of a time among those of several po
     [2, 20],
   ] as const) {
     const group = { policyId, from, to: from + 10, isOld: false };
-    shape.add(new GroupShape(group, [from]));
+    shape.add(new ShardGroupFieldLayout(group, [from]));
   }
   const found = [
     [1, 9, 0],

@@ -9,7 +9,7 @@ import type { BatchBuilder } from "./batch-builder.ts";
 import type { ShardGroup } from "../catalog/shard-groups.ts";
 
 /** A field together with its raw (still escaped) name. */
-export interface FieldSlot {
+export interface CachedLineField {
   readonly raw: Uint8Array;
   /** `raw` as little-endian 32-bit words, without any leftover bytes, for fast comparison. */
   readonly words: Int32Array;
@@ -21,13 +21,13 @@ export interface FieldSlot {
 const SLOTS_MAX = 10_000;
 
 /** The fields that a measurement has in a shard group. */
-export class GroupShape {
+export class ShardGroupFieldLayout {
   readonly group: ShardGroup;
   /** The field that was last seen at each position of a line. */
-  readonly order: FieldSlot[] = [];
+  readonly order: CachedLineField[] = [];
   /** The ids of the fields that were written into the group. */
   readonly ids: Set<number>;
-  readonly #byRaw = new Map<string, FieldSlot>();
+  readonly #byRaw = new Map<string, CachedLineField>();
 
   constructor(group: ShardGroup, ids: Iterable<number>) {
     this.group = group;
@@ -35,12 +35,12 @@ export class GroupShape {
   }
 
   /** The cached fields, keyed by raw name. */
-  get slots(): ReadonlyMap<string, FieldSlot> {
+  get slots(): ReadonlyMap<string, CachedLineField> {
     return this.#byRaw;
   }
 
   /** Looks up a field by its raw name, which is a binary string. */
-  find(raw: string): FieldSlot | undefined {
+  find(raw: string): CachedLineField | undefined {
     return this.#byRaw.get(raw);
   }
 
@@ -52,7 +52,7 @@ export class GroupShape {
     return true;
   }
 
-  remember(raw: string, { id, type }: Pick<Field, "id" | "type">): FieldSlot {
+  remember(raw: string, { id, type }: Pick<Field, "id" | "type">): CachedLineField {
     if (this.#byRaw.size >= SLOTS_MAX) this.#byRaw.clear();
     const bytes = Buffer.from(raw, "latin1");
     const words = new Int32Array(bytes.length >> 2).map((_, at) => bytes.readInt32LE(at * 4));
@@ -62,21 +62,21 @@ export class GroupShape {
   }
 }
 
-export class MeasurementShape {
+export class MeasurementFieldLayout {
   readonly measurement: Measurement;
   /** The shard group of the most recent point, or undefined before the first point. */
-  current: GroupShape | undefined;
+  current: ShardGroupFieldLayout | undefined;
   /**
    * All shard groups seen, sorted by policy and time. They are all kept because importing an export
    * revisits every group for each series.
    */
-  readonly #groups: GroupShape[] = [];
+  readonly #groups: ShardGroupFieldLayout[] = [];
 
   constructor(measurement: Measurement) {
     this.measurement = measurement;
   }
 
-  get groups(): readonly GroupShape[] {
+  get groups(): readonly ShardGroupFieldLayout[] {
     return this.#groups;
   }
 
@@ -90,7 +90,7 @@ export class MeasurementShape {
   }
 
   /** Adds a group, and makes it the current one. */
-  add(shape: GroupShape): void {
+  add(shape: ShardGroupFieldLayout): void {
     const { policyId, from } = shape.group;
     this.#groups.splice(this.#indexAfter(policyId, from), 0, shape);
     this.current = shape;
@@ -102,7 +102,7 @@ export class MeasurementShape {
     let high = this.#groups.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const { group } = this.#groups[middle] as GroupShape;
+      const { group } = this.#groups[middle] as ShardGroupFieldLayout;
       const isAfter = (group.policyId - policyId || group.from - second) > 0;
       if (isAfter) high = middle;
       else low = middle + 1;
@@ -111,7 +111,7 @@ export class MeasurementShape {
   }
 }
 
-function isIn(shape: GroupShape | undefined, policyId: number, second: number): boolean {
+function isIn(shape: ShardGroupFieldLayout | undefined, policyId: number, second: number): boolean {
   if (shape === undefined) return false;
   const { group } = shape;
   return second >= group.from && second < group.to && group.policyId === policyId;

@@ -6,16 +6,18 @@
  *   ,%disk,path=C:%5C used=1
  */
 
-export const encodedKeyPrefix = ",%";
+export const percentEncodedKeyPrefix = ",%";
 
 type Tags = readonly (readonly [key: string, value: string])[];
 
 const unusual = /[\\\n\r\0]/;
 
 /** Formats a series key. Names must not be empty, and tags with an empty value are omitted. */
-export function seriesKey(measurement: string, tags: Tags): string {
+export function formatSeriesKey(measurement: string, tags: Tags): string {
   const isEncoded = needsEncoding(measurement, tags);
-  let key = isEncoded ? encodedKeyPrefix + encoded(measurement) : escaped(measurement, /[, ]/g);
+  let key = isEncoded
+    ? percentEncodedKeyPrefix + encoded(measurement)
+    : escaped(measurement, /[, ]/g);
   for (const [name, value] of tags) {
     if (value === "") continue;
     key += isEncoded

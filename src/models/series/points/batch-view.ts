@@ -2,7 +2,7 @@
 import { WindowCache } from "./window-stats.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 import { DropMarkers } from "./drop-markers.ts";
-import { Head } from "./head.ts";
+import { HeadBuffer } from "./head.ts";
 import type { SeriesView } from "../columns/series-scan.ts";
 import { StorageView } from "./view.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
@@ -12,7 +12,7 @@ const emptySnapshot: Snapshot = { get: () => undefined, range: () => [], release
 
 /** Returns a view of the batches' points. For equal times, newer values override older ones. */
 export function viewOfBatches(batches: readonly WriteBatch[]): SeriesView {
-  const head = new Head(0);
+  const head = new HeadBuffer(0);
   for (const batch of batches) head.append(batch);
   head.durableRows = head.rowCount;
   return new StorageView(emptySnapshot, {

@@ -7,7 +7,7 @@
  */
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { StoredBlock } from "./block-rows.ts";
-import { storedBlock } from "./block-rows.ts";
+import { openStoredBlock } from "./block-rows.ts";
 import { windowBlocksRange, readBlockKey } from "../catalog/rows.ts";
 import type { WindowId } from "../catalog/rows.ts";
 
@@ -53,7 +53,7 @@ export class BlockReadAhead {
       const id = readBlockKey(row[0]).seriesId;
       if (id > seriesId) break;
       // Do not decode the blocks of other series, so that their corruption cannot fail this read.
-      if (id === seriesId) blocks.push(storedBlock(row[0], row[1]));
+      if (id === seriesId) blocks.push(openStoredBlock(row[0], row[1]));
     }
     this.#used += blocks.length;
     return blocks;

@@ -3,17 +3,17 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
-import { BlockEdit, readBlocks } from "./block-rows.ts";
-import { Head } from "./head.ts";
+import { WindowBlockEditor, readBlocks } from "./block-rows.ts";
+import { HeadBuffer } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
 import { emptyWindowStats, readWindowStats } from "./window-stats.ts";
 
 const at = { policyId: 1, startHour: 0, seriesId: 4 };
 const all = { from: 0, to: Number.POSITIVE_INFINITY, spans: 0 };
 
-test("BlockEdit keeps the statistics of the window in step with its blocks", async () => {
+test("WindowBlockEditor keeps the statistics of the window in step with its blocks", async () => {
   const { shard } = await openTestShard();
-  const head = new Head(3);
+  const head = new HeadBuffer(3);
   const points = Array.from({ length: 2500 }, (_, i): TestPoint => {
     return { seriesId: 4, time: BigInt(i) * 1_000_000_000n, fields: { 1: BigInt(i) } };
   });
@@ -23,7 +23,7 @@ test("BlockEdit keeps the statistics of the window in step with its blocks", asy
   const source = HeadSource.of(head, window, { seriesId: 4, end: 2500 });
   assert.ok(source !== undefined);
   shard.run((tx) => {
-    const edit = new BlockEdit(tx, at);
+    const edit = new WindowBlockEditor(tx, at);
     edit.put(4, source, { start: 0, end: 2500 });
     edit.finishSeal(true);
   });
@@ -41,7 +41,7 @@ test("BlockEdit keeps the statistics of the window in step with its blocks", asy
   const late = readBlocks(shard.tip, at, { from: 2300e9, to: 2400e9, spans: stats.spans });
   assert.ok(late.some(({ source: block }) => block.firstOffset === 2048e9));
   shard.run((tx) => {
-    const edit = new BlockEdit(tx, at);
+    const edit = new WindowBlockEditor(tx, at);
     for (const block of blocks) edit.remove(block);
     edit.finish();
   });

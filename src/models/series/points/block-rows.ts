@@ -5,29 +5,29 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { BLOCK_POINTS_MAX, BlockSource, encodeBlock, encodePoint } from "./block.ts";
+import { BLOCK_POINTS_MAX, BlockSource, encodeBlock, encodeSinglePointBlock } from "./block.ts";
 import type { Column } from "../columns/column.ts";
-import type { Head } from "./head.ts";
+import type { HeadBuffer } from "./head.ts";
 import { MergedSource } from "./merged-source.ts";
 import {
   deleteNewestPoint,
   hasNewestPoint,
-  NEWEST_POINTS_MIN,
+  POINTS_FOR_NEWEST_ROW_MIN,
   putNewestPoint,
   readNewestPoint,
 } from "./newest-point.ts";
 import type { SourceWithColumns } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";
 import {
-  allSpanClasses,
+  allBlockDurationClasses,
   blockKeyInWindow,
   blockRangesBetween,
   blockWindowPrefix,
   readBlockKey,
-  spanClassOf,
+  blockDurationClassOf,
 } from "../catalog/rows.ts";
 import type { WindowId } from "../catalog/rows.ts";
-import { OFFSET_END } from "../catalog/series-time.ts";
+import { WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
 import { readWindowStats, writeWindowStats } from "./window-stats.ts";
 import type { WindowStats } from "./window-stats.ts";
 
@@ -59,7 +59,7 @@ export function readBlocks(
 ): StoredBlock[] {
   const blocks: StoredBlock[] = [];
   for (const { start, end } of blockRangesBetween(at, range)) {
-    for (const [key, bytes] of view.range(start, end)) blocks.push(storedBlock(key, bytes));
+    for (const [key, bytes] of view.range(start, end)) blocks.push(openStoredBlock(key, bytes));
   }
   return blocks;
 }
@@ -89,7 +89,7 @@ export function firstBlock(
   const from = Math.max(1, range.from);
   for (const { start, end } of blockRangesBetween(at, { ...range, from })) {
     for (const [key, bytes] of view.range(start, end)) {
-      const { source } = storedBlock(key, bytes);
+      const { source } = openStoredBlock(key, bytes);
       if (source.lastOffset < range.from) continue;
       if (first === undefined || source.firstOffset < first.firstOffset) first = source;
       break;
@@ -147,7 +147,7 @@ export function readOverlappingBlocks(
   }
 }
 
-export function storedBlock(key: Key, bytes: Uint8Array): StoredBlock {
+export function openStoredBlock(key: Key, bytes: Uint8Array): StoredBlock {
   return { key, source: new BlockSource(bytes, readBlockKey(key)) };
 }
 
@@ -160,7 +160,7 @@ interface NewBlock {
 }
 
 /** Modifies the blocks of one window in one transaction. finish() then updates the statistics. */
-export class BlockEdit {
+export class WindowBlockEditor {
   readonly #tx: Transaction;
   readonly #window: WindowId;
   readonly #prefix: Key;
@@ -248,8 +248,8 @@ export class BlockEdit {
     const at = { ...this.#window, seriesId };
     const { count, lastOffset: from } = sealed.source;
     const known = this.#mayHaveNewest() ? readNewestPoint(this.#tx, at, seriesId) : undefined;
-    if (known === undefined ? count < NEWEST_POINTS_MIN : known.lastOffset > from) return;
-    const range = { from, to: OFFSET_END, spans: allSpanClasses };
+    if (known === undefined ? count < POINTS_FOR_NEWEST_ROW_MIN : known.lastOffset > from) return;
+    const range = { from, to: WINDOW_OFFSET_END_NS, spans: allBlockDurationClasses };
     const others = known === undefined ? readBlocks(this.#tx, at, range) : [{ source: known }];
     const rivals = others.flatMap(({ source }) => (source.lastOffset >= from ? [source] : []));
     this.#hasNewest = true;
@@ -266,9 +266,9 @@ export class BlockEdit {
    * Writes a single in-memory point as a block. Returns false if the caller must use seal()
    * instead.
    */
-  putPoint(seriesId: number, head: Head, row: number): boolean {
+  putPoint(seriesId: number, head: HeadBuffer, row: number): boolean {
     if (this.#mayHaveNewest() && hasNewestPoint(this.#tx, this.#window, seriesId)) return false;
-    const bytes = encodePoint(head, row);
+    const bytes = encodeSinglePointBlock(head, row);
     if (bytes === undefined) return false;
     const first = head.offsetOf(row);
     this.#putBytes(bytes, { seriesId, sequence: head.sequence, first, last: first, points: 1 });
@@ -277,7 +277,7 @@ export class BlockEdit {
 
   #putBytes(bytes: Uint8Array, block: NewBlock): void {
     const { seriesId, sequence, first, last } = block;
-    const span = spanClassOf(last - first);
+    const span = blockDurationClassOf(last - first);
     this.#tx.put(blockKeyInWindow(this.#prefix, { seriesId, span, first, sequence }), bytes);
     this.#written += bytes.length;
     this.#spans |= 1 << span;

@@ -21,12 +21,12 @@ import { fieldType, isFieldType, isNumberType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import { decodeColumn, encodeColumn } from "../columns/column-codec.ts";
 import { encodeFloats } from "../columns/float-codec.ts";
-import type { Head } from "./head.ts";
+import type { HeadBuffer } from "./head.ts";
 import { decodeIntegers, encodeIntegers } from "../columns/integer-codec.ts";
 import type { PointSource } from "./point-source.ts";
-import { corruptPointsError, SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
+import { corruptPointsError, SeriesByteReader, SeriesByteWriter } from "../columns/series-bytes.ts";
 import type { ColumnSummary } from "../columns/series-scan.ts";
-import { columnKinds, readColumnSummary } from "../columns/summary.ts";
+import { columnKindMasks, readColumnSummary } from "../columns/summary.ts";
 
 /** The maximum number of points in a block. */
 export const BLOCK_POINTS_MAX = 1024;
@@ -35,8 +35,8 @@ const FORMAT = 1;
 const DISTANCE_MAX = 168 * 3.6e12;
 const POWER_MAX = 12;
 
-const directory = new SeriesWriter();
-const data = new SeriesWriter();
+const directory = new SeriesByteWriter();
+const data = new SeriesByteWriter();
 const scaled = new Float64Array(BLOCK_POINTS_MAX);
 
 /** The input for a block: rows `start` to `end` (exclusive) of these columns. */
@@ -77,7 +77,7 @@ const single = new Float64Array(1);
  * Encodes one row of a head as a block without building columns first. With many series, most have
  * only one point per head. Returns undefined unless all values are floats or safe integers.
  */
-export function encodePoint(head: Head, row: number): Uint8Array | undefined {
+export function encodeSinglePointBlock(head: HeadBuffer, row: number): Uint8Array | undefined {
   const shape = head.shapeOf(row);
   const ids = shape.sortedIds;
   directory.at = 0;
@@ -109,7 +109,7 @@ function encodeEntry(column: Column, start: number, end: number): void {
   const coded = encodeColumn(data, column, { start, end });
   directory.u8(column.type | coded.kind);
   directory.integer(data.at - at);
-  if ((coded.kind & columnKinds.sparse) !== 0) directory.integer(coded.count);
+  if ((coded.kind & columnKindMasks.sparse) !== 0) directory.integer(coded.count);
   if (coded.summary === undefined) return;
   directory.double(coded.summary.min);
   directory.double(coded.summary.max);
@@ -122,7 +122,7 @@ function hasAny(present: PresenceFlags, start: number, end: number): boolean {
   return false;
 }
 
-function encodeTimes(writer: SeriesWriter, offsets: Float64Array): void {
+function encodeTimes(writer: SeriesByteWriter, offsets: Float64Array): void {
   const count = offsets.length;
   const first = offsets[0] as number;
   const step = ((offsets[count - 1] as number) - first) / (count - 1);
@@ -169,7 +169,7 @@ export class BlockSource implements PointSource {
     this.byteLength = bytes.length;
     this.#bytes = bytes;
     this.firstOffset = place.first;
-    const reader = new SeriesReader(bytes);
+    const reader = new SeriesByteReader(bytes);
     if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a block is not 1");
     this.count = reader.integerInRange(1, BLOCK_POINTS_MAX);
     this.lastOffset = place.first + reader.integerInRange(0, DISTANCE_MAX);
@@ -199,7 +199,9 @@ export class BlockSource implements PointSource {
     const entry = this.#entryOf(fieldId);
     if (entry === undefined) return undefined;
     const { type, kind, count } = entry;
-    const reader = new SeriesReader(this.#bytes.subarray(entry.start, entry.start + entry.length));
+    const reader = new SeriesByteReader(
+      this.#bytes.subarray(entry.start, entry.start + entry.length),
+    );
     const column = decodeColumn(reader, { type, kind, count, points: this.count });
     if (reader.left > 0) throw corruptPointsError("a column has bytes after its last value");
     this.#columns.set(fieldId, column);
@@ -218,7 +220,7 @@ export class BlockSource implements PointSource {
   #readOffsets(): Float64Array {
     const { firstOffset: first, lastOffset: last, count } = this;
     if (this.#timesAt === this.#timesEnd) return evenOffsets(first, last, count);
-    const reader = new SeriesReader(this.#bytes.subarray(this.#timesAt, this.#timesEnd));
+    const reader = new SeriesByteReader(this.#bytes.subarray(this.#timesAt, this.#timesEnd));
     const power = reader.u8();
     if (power > POWER_MAX) throw corruptPointsError(`times are in units of 10^${power} ns`);
     const unit = 10 ** power;
@@ -245,17 +247,17 @@ function evenOffsets(first: number, last: number, count: number): Float64Array {
   return offsets;
 }
 
-function readEntries(reader: SeriesReader, points: number): readonly ColumnEntry[] {
+function readEntries(reader: SeriesByteReader, points: number): readonly ColumnEntry[] {
   const entries: ColumnEntry[] = [];
   const columns = reader.integerInRange(0, reader.left);
   let fieldId = 0;
   for (let i = 0; i < columns; i++) {
     fieldId += reader.integerInRange(i === 0 ? 0 : 1, 0xffff);
     const kind = reader.u8();
-    const type = (kind & columnKinds.type) as FieldType;
+    const type = (kind & columnKindMasks.type) as FieldType;
     if (!isFieldType(type)) throw corruptPointsError("no such type");
     const length = reader.integerInRange(0, reader.left);
-    const count = (kind & columnKinds.sparse) === 0 ? points : reader.integerInRange(1, points);
+    const count = (kind & columnKindMasks.sparse) === 0 ? points : reader.integerInRange(1, points);
     const summary = readColumnSummary(reader, { kind, count });
     entries.push({ fieldId, type, kind, count, summary, start: 0, length });
   }

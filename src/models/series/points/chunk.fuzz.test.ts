@@ -7,7 +7,7 @@ import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { testPoints } from "../../../../test/support/series-values.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
-import { SeriesWriter } from "../columns/series-bytes.ts";
+import { SeriesByteWriter } from "../columns/series-bytes.ts";
 import { RowShapeTable } from "../lines/row-shape.ts";
 
 const far: fc.Arbitrary<TestPoint> = fc.record({
@@ -21,7 +21,7 @@ function encode(points: readonly TestPoint[]): Buffer {
   const batch = seriesBatch(points, { policyId: 4_000_000_000, windowHours: 24 });
   const shapes = new RowShapeTable();
   const ofRows = points.map((_point, row) => shapes.of(batch, row));
-  return Buffer.from(encodeChunk(new SeriesWriter(), batch, ofRows));
+  return Buffer.from(encodeChunk(new SeriesByteWriter(), batch, ofRows));
 }
 
 test("decodeChunk() reverses encodeChunk()", () => {

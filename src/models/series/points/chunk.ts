@@ -14,14 +14,14 @@
  * For the first row, the previous series, second, ns and shape are all 0.
  */
 import { fieldType, isFieldType } from "../columns/field-type.ts";
-import type { SeriesWriter } from "../columns/series-bytes.ts";
+import type { SeriesByteWriter } from "../columns/series-bytes.ts";
 import {
   corruptPointsError,
   NUMBER_BYTES_MAX,
   putBigInteger,
   putDouble,
   putInteger,
-  SeriesReader,
+  SeriesByteReader,
 } from "../columns/series-bytes.ts";
 import type { RowShape, RowShapeFields } from "../lines/row-shape.ts";
 import { WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
@@ -39,7 +39,7 @@ const ROW_BYTES_MIN = 2;
 
 /** Writes the batch; `shapes[i]` is the shape of row i. */
 export function encodeChunk(
-  writer: SeriesWriter,
+  writer: SeriesByteWriter,
   batch: WriteBatch,
   shapes: readonly RowShape[],
 ): Buffer {
@@ -74,7 +74,7 @@ export function encodeChunk(
 }
 
 function writeHeader(
-  writer: SeriesWriter,
+  writer: SeriesByteWriter,
   batch: WriteBatch,
   shapes: readonly RowShape[],
 ): ReadonlyMap<RowShape, number> {
@@ -103,7 +103,7 @@ function writeHeader(
 
 /** Writes a row's values. The caller has reserved space for everything except strings. */
 function writeValues(
-  writer: SeriesWriter,
+  writer: SeriesByteWriter,
   batch: WriteBatch,
   row: { readonly shape: RowShape; readonly start: number },
 ): void {
@@ -127,7 +127,7 @@ function writeValues(
 
 /** Decodes a chunk. Throws CORRUPTION if it is invalid. */
 export function decodeChunk(bytes: Uint8Array): WriteBatch {
-  const reader = new SeriesReader(bytes);
+  const reader = new SeriesByteReader(bytes);
   if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a chunk is not 1");
   const policyId = reader.integerInRange(0, U32_MAX);
   const windowHours = reader.integerInRange(1, WINDOW_HOURS_MAX);
@@ -142,7 +142,7 @@ export function decodeChunk(bytes: Uint8Array): WriteBatch {
 
 /** Returns the id of the retention policy that a chunk's points belong to. */
 export function policyOfChunk(bytes: Uint8Array): number {
-  const reader = new SeriesReader(bytes);
+  const reader = new SeriesByteReader(bytes);
   if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a chunk is not 1");
   return reader.integerInRange(0, U32_MAX);
 }
@@ -183,7 +183,7 @@ class DecodedBatch implements WriteBatch {
   }
 }
 
-function readShapes(reader: SeriesReader): readonly RowShapeFields[] {
+function readShapes(reader: SeriesByteReader): readonly RowShapeFields[] {
   return Array.from({ length: reader.integerInRange(0, reader.left) }, () => {
     const measurementId = reader.integerInRange(0, U32_MAX);
     const size = reader.integerInRange(0, reader.left / 2);
@@ -200,7 +200,7 @@ function readShapes(reader: SeriesReader): readonly RowShapeFields[] {
 }
 
 function readRows(
-  reader: SeriesReader,
+  reader: SeriesByteReader,
   batch: DecodedBatch,
   shapes: readonly RowShapeFields[],
 ): void {
@@ -233,7 +233,7 @@ function readRows(
 }
 
 function readValues(
-  reader: SeriesReader,
+  reader: SeriesByteReader,
   batch: DecodedBatch,
   row: { readonly shape: RowShapeFields; readonly at: number },
 ): void {

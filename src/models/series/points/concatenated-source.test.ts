@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Column } from "../columns/column.ts";
-import { joinSources } from "./concatenated-source.ts";
+import { combinePointSources } from "./concatenated-source.ts";
 import { MergedSource } from "./merged-source.ts";
 import type { PointSource } from "./point-source.ts";
 
@@ -25,24 +25,24 @@ const whole: Column = { type: 2, values: Float64Array.of(1, 2), present: undefin
 const sparse: Column = { type: 2, values: Float64Array.of(0, 4), present: Uint8Array.of(0, 1) };
 const texts: Column = { type: 3, values: ["x"], present: undefined };
 
-test("joinSources() concatenates sources that do not overlap", () => {
-  const joined = joinSources([source(2, 10, whole), source(1, 0, whole)]);
+test("combinePointSources() concatenates sources that do not overlap", () => {
+  const joined = combinePointSources([source(2, 10, whole), source(1, 0, whole)]);
   assert.deepEqual([...joined.offsets()], [0, 1, 10, 11]);
   assert.deepEqual([...(joined.column(1)?.values ?? [])], [1, 2, 1, 2]);
   assert.deepEqual([joined.sequence, joined.count, joined.lastOffset], [2, 4, 11]);
   assert.deepEqual(joined.fieldIds(), [1, 2]);
 });
 
-test("joinSources() preserves missing values, and uses the newest type", () => {
-  const joined = joinSources([source(1, 0, whole), source(2, 5, sparse)]);
+test("combinePointSources() preserves missing values, and uses the newest type", () => {
+  const joined = combinePointSources([source(1, 0, whole), source(2, 5, sparse)]);
   assert.deepEqual(joined.column(1)?.present, Uint8Array.of(1, 1, 0, 1));
-  const typed = joinSources([source(3, 0, whole), source(2, 5, texts)]);
+  const typed = combinePointSources([source(3, 0, whole), source(2, 5, texts)]);
   assert.equal(typed.column(1)?.type, 2);
   assert.deepEqual(typed.column(1)?.present, Uint8Array.of(1, 1, 0));
 });
 
-test("joinSources() merges sources that overlap", () => {
-  const joined = joinSources([source(1, 0, whole), source(2, 1, whole)]);
+test("combinePointSources() merges sources that overlap", () => {
+  const joined = combinePointSources([source(1, 0, whole), source(2, 1, whole)]);
   assert.ok(joined instanceof MergedSource);
   assert.deepEqual([...(joined.column(1)?.values ?? [])], [1, 1, 2]);
 });

@@ -6,7 +6,7 @@ import { MutableColumn } from "../columns/mutable-column.ts";
 import type { PointSource } from "./point-source.ts";
 
 /** Combines one or more sources into a single source without duplicate times. */
-export function joinSources(sources: readonly PointSource[]): PointSource {
+export function combinePointSources(sources: readonly PointSource[]): PointSource {
   const sorted = sources.toSorted((a, b) => a.firstOffset - b.firstOffset);
   const isApart = sorted.every((source, i) => {
     const before = sorted[i - 1];

@@ -9,13 +9,13 @@
  * A crash can leave a delete partly done. Running the same delete again completes it.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
-import { BlockEdit, readOverlappingBlocks } from "./block-rows.ts";
+import { WindowBlockEditor, readOverlappingBlocks } from "./block-rows.ts";
 import type { StoredBlock } from "./block-rows.ts";
 import { lowerBound, upperBound } from "./bounds.ts";
 import { FilteredSource } from "./filtered-source.ts";
 import { MergedSource } from "./merged-source.ts";
 import type { PointSource } from "./point-source.ts";
-import { allSpanClasses } from "../catalog/rows.ts";
+import { allBlockDurationClasses } from "../catalog/rows.ts";
 import type { WindowId } from "../catalog/rows.ts";
 import { scanSources, groupOverlappingSources } from "./scan.ts";
 import type { PointBatch } from "../columns/series-scan.ts";
@@ -73,7 +73,7 @@ export class PointDeleter {
   /** Performs as much of the delete as fits in one operation. */
   step(tx: Transaction): void {
     const { seriesIds, window } = this.#delete;
-    const edit = new BlockEdit(tx, window);
+    const edit = new WindowBlockEditor(tx, window);
     let series = this.#series;
     let from = this.#from;
     let removed = 0;
@@ -97,12 +97,16 @@ export class PointDeleter {
 
   /** Deletes points of one series. If it is unfinished, `next` is the offset at which to resume. */
   #removeFrom(
-    at: { readonly tx: Transaction; readonly edit: BlockEdit; readonly budget: { points: number } },
+    at: {
+      readonly tx: Transaction;
+      readonly edit: WindowBlockEditor;
+      readonly budget: { points: number };
+    },
     seriesId: number,
     from: number,
   ): { readonly removed: number; readonly next: number | undefined } {
     const { window, to, head } = this.#delete;
-    const range = { from, to, spans: allSpanClasses, head };
+    const range = { from, to, spans: allBlockDurationClasses, head };
     const blocks = readOverlappingBlocks(at.tx, { ...window, seriesId }, range);
     const bySource = new Map<PointSource, StoredBlock>();
     for (const block of blocks) bySource.set(block.source, block);

@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { DropMarkers } from "./drop-markers.ts";
-import { Head } from "./head.ts";
+import { HeadBuffer } from "./head.ts";
 import type { HeadWindow } from "./head.ts";
 
-function headOf(sequence: number): { readonly head: Head; readonly window: HeadWindow } {
-  const head = new Head(sequence);
+function headOf(sequence: number): { readonly head: HeadBuffer; readonly window: HeadWindow } {
+  const head = new HeadBuffer(sequence);
   head.append(seriesBatch([{ seriesId: 1, time: 0n, fields: { 1: 1 } }]));
   const window = head.window(1, 0);
   assert.ok(window !== undefined);

@@ -10,12 +10,12 @@
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Head, HeadWindow } from "./head.ts";
-import { dropKey, dropPrefix, prefixKeyRange } from "../catalog/rows.ts";
+import type { HeadBuffer, HeadWindow } from "./head.ts";
+import { dropMarkerKey, dropMarkerPrefix, prefixKeyRange } from "../catalog/rows.ts";
 import { readKeyU48 } from "../../../base/key.ts";
 import type { DroppedPointsFilter } from "./sealer.ts";
 import { hasId, emptySeriesIds } from "../index/series-ids.ts";
-import { corruptPointsError, SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
+import { corruptPointsError, SeriesByteReader, SeriesByteWriter } from "../columns/series-bytes.ts";
 
 const FORMAT = 1;
 const POLICIES = 0;
@@ -25,14 +25,14 @@ const U32_MAX = 0xffffffff;
 const HOUR_MAX = 2 ** 31;
 
 /** The scope of a drop: whole policies, one of their windows, or some of their series. */
-export interface DroppedPoints {
+export interface PointDropScope {
   readonly policyIds: readonly number[];
   readonly startHour?: number | undefined;
   /** The dropped series, in ascending order. */
   readonly seriesIds?: Uint32Array | undefined;
 }
 
-export interface DropMarker extends DroppedPoints {
+export interface DropMarker extends PointDropScope {
   readonly number: number;
   /** The sequence number of the last head (in-memory write buffer) that the drop applies to. */
   readonly head: number;
@@ -50,7 +50,7 @@ export class DropMarkers implements DroppedPointsFilter {
   load(view: ReadView): void {
     this.#all.clear();
     this.#next = 1;
-    const { start, end } = prefixKeyRange(dropPrefix);
+    const { start, end } = prefixKeyRange(dropMarkerPrefix);
     for (const [key, bytes] of view.range(start, end)) {
       this.#add(decodeDrop(readKeyU48(key, 2), bytes)).isDurable = true;
     }
@@ -59,7 +59,7 @@ export class DropMarkers implements DroppedPointsFilter {
   /** Stores a drop marker, which applies to heads up to `what.head`. */
   put(tx: Transaction, what: Omit<DropMarker, "number">): void {
     const drop = { ...what, number: this.#next++ };
-    tx.put(dropKey(drop.number), encodeDrop(drop));
+    tx.put(dropMarkerKey(drop.number), encodeDrop(drop));
     tx.onApplied(() => this.#add(drop));
     tx.onDurable(() => {
       const known = this.#all.get(drop.number);
@@ -81,24 +81,24 @@ export class DropMarkers implements DroppedPointsFilter {
   }
 
   remove(tx: Transaction, drop: DropMarker): void {
-    tx.delete(dropKey(drop.number));
+    tx.delete(dropMarkerKey(drop.number));
     tx.onApplied(() => this.#all.delete(drop.number));
   }
 
-  window(head: Head, window: HeadWindow): boolean {
+  window(head: HeadBuffer, window: HeadWindow): boolean {
     return this.#some(head, (drop) => coversWindow(drop, window));
   }
 
   /** Returns whether a durable marker covers the head's window. */
-  isWindowDurablyDropped(head: Head, window: HeadWindow): boolean {
+  isWindowDurablyDropped(head: HeadBuffer, window: HeadWindow): boolean {
     return this.#some(head, (drop) => drop.isDurable && coversWindow(drop, window));
   }
 
-  series(head: Head, seriesId: number): boolean {
+  series(head: HeadBuffer, seriesId: number): boolean {
     return this.#some(head, (drop) => hasId(drop.seriesIds ?? emptySeriesIds, seriesId));
   }
 
-  #some(head: Head, test: (drop: KnownDrop) => boolean): boolean {
+  #some(head: HeadBuffer, test: (drop: KnownDrop) => boolean): boolean {
     for (const drop of this.#all.values()) {
       if (drop.head >= head.sequence && test(drop)) return true;
     }
@@ -119,7 +119,7 @@ function coversWindow(drop: DropMarker, window: HeadWindow): boolean {
 }
 
 export function encodeDrop(drop: Omit<DropMarker, "number">): Uint8Array {
-  const writer = new SeriesWriter();
+  const writer = new SeriesByteWriter();
   writer.u8(FORMAT);
   writer.integer(drop.head);
   writer.integer(drop.policyIds.length);
@@ -141,7 +141,7 @@ export function encodeDrop(drop: Omit<DropMarker, "number">): Uint8Array {
 }
 
 export function decodeDrop(number: number, bytes: Uint8Array): DropMarker {
-  const reader = new SeriesReader(bytes);
+  const reader = new SeriesByteReader(bytes);
   if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a drop is not 1");
   const head = reader.integerInRange(0, U32_MAX);
   const policies = reader.integerInRange(0, reader.left);

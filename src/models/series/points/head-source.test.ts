@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
-import { encodeBlock, encodePoint } from "./block.ts";
-import { Head } from "./head.ts";
+import { encodeBlock, encodeSinglePointBlock } from "./block.ts";
+import { HeadBuffer } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
 
 function sourceOf(points: readonly Omit<TestPoint, "seriesId">[]): HeadSource {
-  const head = new Head(3);
+  const head = new HeadBuffer(3);
   head.append(seriesBatch(points.map((point) => ({ ...point, seriesId: 1 }))));
   const window = head.window(1, 0);
   assert.ok(window !== undefined);
@@ -48,11 +48,11 @@ test("HeadSource.column() holds 64-bit integers when one of them is not safe", (
   assert.deepEqual(source.column(1)?.values, BigInt64Array.of(1n, 2n ** 62n));
 });
 
-test("encodePoint() encodes a point as a block if all its values are numbers", () => {
+test("encodeSinglePointBlock() encodes a point as a block if all its values are numbers", () => {
   const numbers = [0, -0, 1.5, 1e300, -7n, 2n ** 52n, 123_456.789].map((value) => ({ 1: value }));
   const fields = [...numbers, { 700: 3.25, 3: 4n }, { 1: 2n ** 60n }, { 1: true }, { 2: "text" }];
   const encoded = fields.map((each) => {
-    const head = new Head(3);
+    const head = new HeadBuffer(3);
     head.append(seriesBatch([{ seriesId: 1, time: 5n, fields: each }]));
     const window = head.window(1, 0) ?? assert.fail();
     const source = HeadSource.of(head, window, { seriesId: 1, end: 1 }) ?? assert.fail();
@@ -60,7 +60,7 @@ test("encodePoint() encodes a point as a block if all its values are numbers", (
       const column = source.column(id);
       return column === undefined ? [] : [[id, column] as const];
     });
-    const bytes = encodePoint(head, 0)?.slice();
+    const bytes = encodeSinglePointBlock(head, 0)?.slice();
     const block = encodeBlock({ offsets: source.offsets(), columns, start: 0, end: 1 });
     if (bytes !== undefined) assert.deepEqual(bytes, block);
     return bytes !== undefined;

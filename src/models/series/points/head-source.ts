@@ -2,7 +2,7 @@
 import type { Column } from "../columns/column.ts";
 import { fieldType, isNumberType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
-import type { Head, HeadRange, HeadWindow } from "./head.ts";
+import type { HeadBuffer, HeadRowRange, HeadWindow } from "./head.ts";
 import type { PointSource } from "./point-source.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
 import type { RowShape } from "../lines/row-shape.ts";
@@ -12,14 +12,14 @@ export class HeadSource implements PointSource {
   readonly sequence: number;
   readonly count: number;
   readonly hasRepeats: boolean;
-  readonly #head: Head;
+  readonly #head: HeadBuffer;
   readonly #rows: Int32Array;
   readonly #offsets: Float64Array;
   /** The shape that all rows share, or undefined if their shapes differ. */
   readonly #shape: RowShape | undefined;
   #firstValues: Uint32Array | undefined;
 
-  private constructor(head: Head, rows: Int32Array) {
+  private constructor(head: HeadBuffer, rows: Int32Array) {
     this.sequence = head.sequence;
     this.count = rows.length;
     this.#head = head;
@@ -36,9 +36,9 @@ export class HeadSource implements PointSource {
 
   /** Returns a source for the series, or undefined if it has no points in the range. */
   static of(
-    head: Head,
+    head: HeadBuffer,
     window: HeadWindow,
-    part: HeadRange & { readonly seriesId: number },
+    part: HeadRowRange & { readonly seriesId: number },
   ): HeadSource | undefined {
     const rows = head.rowsOf(window, part.seriesId, part);
     return rows.length === 0 ? undefined : new HeadSource(head, rows);
@@ -130,7 +130,7 @@ export class HeadSource implements PointSource {
 function putValue(
   column: MutableColumn,
   at: number,
-  from: { readonly head: Head; readonly number: number },
+  from: { readonly head: HeadBuffer; readonly number: number },
 ): void {
   const { head, number } = from;
   if (column.type === fieldType.string) return column.setText(at, head.text(number));

@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
-import { Head } from "./head.ts";
+import { HeadBuffer } from "./head.ts";
 
-function rowsOf(head: Head, seriesId: number, end = head.rowCount): number[] {
+function rowsOf(head: HeadBuffer, seriesId: number, end = head.rowCount): number[] {
   const window = head.window(1, 0);
   return window === undefined ? [] : [...head.rowsOf(window, seriesId, { end })];
 }
 
-test("Head.rowsOf() returns a series' rows in arrival order, up to a given row", () => {
-  const head = new Head(1);
+test("HeadBuffer.rowsOf() returns a series' rows in arrival order, up to a given row", () => {
+  const head = new HeadBuffer(1);
   const points = [1, 2, 1, 1, 2].map((seriesId, i): TestPoint => {
     return { seriesId, time: BigInt(i), fields: { 1: i } };
   });
@@ -21,8 +21,8 @@ test("Head.rowsOf() returns a series' rows in arrival order, up to a given row",
   assert.deepEqual(rowsOf(head, 3), []);
 });
 
-test("Head.undoAppend() restores the previous state", () => {
-  const head = new Head(1);
+test("HeadBuffer.undoAppend() restores the previous state", () => {
+  const head = new HeadBuffer(1);
   head.append(seriesBatch([{ seriesId: 1, time: 0n, fields: { 1: "kept" } }]));
   const mark = head.mark();
   const batch = seriesBatch([
@@ -40,8 +40,8 @@ test("Head.undoAppend() restores the previous state", () => {
   );
 });
 
-test("Head keeps the values of a row in one segment, however many there are", () => {
-  const head = new Head(1);
+test("HeadBuffer keeps the values of a row in one segment, however many there are", () => {
+  const head = new HeadBuffer(1);
   const wide = Object.fromEntries(Array.from({ length: 40_000 }, (_, id) => [id, id]));
   const points = [0n, 1n, 2n].map((time): TestPoint => ({ seriesId: 1, time, fields: wide }));
   head.append(seriesBatch(points));

@@ -19,8 +19,8 @@
  */
 import { assert, must } from "../../../base/assert.ts";
 import { fieldType } from "../columns/field-type.ts";
-import { windowOffsetOfSeconds, windowStart } from "../catalog/series-time.ts";
-import { NO_ROW, SeriesTable } from "../index/series-table.ts";
+import { windowOffsetOfSeconds, windowStartOfSeconds } from "../catalog/series-time.ts";
+import { NO_ROW, NewestRowBySeries } from "../index/series-table.ts";
 import type { RowShape } from "../lines/row-shape.ts";
 import { RowShapeTable } from "../lines/row-shape.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
@@ -47,7 +47,7 @@ const VALUE_SEGMENT_BYTES = 8 << VALUE_BITS;
 export interface HeadWindow {
   readonly policyId: number;
   readonly startHour: number;
-  readonly series: SeriesTable;
+  readonly series: NewestRowBySeries;
   /** The time offset of the latest point. */
   readonly latest: number;
   /** The most by which any row's time lags behind that of an earlier row, in nanoseconds. */
@@ -60,19 +60,19 @@ interface MutableWindow extends HeadWindow {
 }
 
 /** Selects the rows before row `end` whose offsets are between `from` and `to`, inclusive. */
-export interface HeadRange {
+export interface HeadRowRange {
   readonly end: number;
   readonly from?: number | undefined;
   readonly to?: number | undefined;
 }
 
-export interface HeadMark {
+export interface HeadUndoState {
   readonly values: number;
   readonly texts: number;
   readonly textBytes: number;
 }
 
-export class Head {
+export class HeadBuffer {
   /**
    * A number that increases with each head. For points with equal times, the higher number wins.
    */
@@ -121,7 +121,7 @@ export class Head {
     let startHour = Number.NaN;
     for (let row = 0; row < rows; row++) {
       const second = seconds[row] as number;
-      const start = windowStart(second, windowHours);
+      const start = windowStartOfSeconds(second, windowHours);
       if (start !== startHour || window === undefined) {
         window = this.#window(batch.policyId, start);
         startHour = start;
@@ -144,19 +144,19 @@ export class Head {
   }
 
   /** Captures the current state so that undoAppend() can restore it. */
-  mark(): HeadMark {
+  mark(): HeadUndoState {
     return { values: this.#valueCount, texts: this.#texts.length, textBytes: this.#textBytes };
   }
 
   /** Undoes the most recent append() of `batch`. `mark` must have been taken just before it. */
-  undoAppend(batch: WriteBatch, mark: HeadMark): void {
+  undoAppend(batch: WriteBatch, mark: HeadUndoState): void {
     assert(this.#rowCount - batch.rows >= this.durableRows, "Durable points must not be undone");
     this.#valueCount = mark.values;
     this.#texts.length = mark.texts;
     this.#textBytes = mark.textBytes;
     for (let row = batch.rows - 1; row >= 0; row--) {
       const number = --this.#rowCount;
-      const start = windowStart(batch.seconds[row] as number, batch.windowHours);
+      const start = windowStartOfSeconds(batch.seconds[row] as number, batch.windowHours);
       const before = (this.#rows[number >>> ROW_BITS] as RowSegment).before[number & ROW_MASK];
       const window = this.#window(batch.policyId, start);
       window.series.exchange(batch.seriesIds[row] as number, before as number);
@@ -236,7 +236,7 @@ export class Head {
   }
 
   /** Returns the rows of a series in arrival order. */
-  rowsOf(window: HeadWindow, seriesId: number, range: HeadRange): Int32Array {
+  rowsOf(window: HeadWindow, seriesId: number, range: HeadRowRange): Int32Array {
     const { end, from = 0, to = Number.POSITIVE_INFINITY } = range;
     const newest = this.#newestBefore(window.series.get(seriesId), end);
     // The time offset at which to stop going back through the series' rows: once a row is older,
@@ -282,7 +282,7 @@ export class Head {
     const key = windowKey(policyId, startHour);
     let window = this.#windows.get(key);
     if (window === undefined) {
-      window = { policyId, startHour, series: new SeriesTable(), latest: -1, lateness: 0 };
+      window = { policyId, startHour, series: new NewestRowBySeries(), latest: -1, lateness: 0 };
       this.#windows.set(key, window);
     }
     return window;

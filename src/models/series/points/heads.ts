@@ -10,10 +10,16 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
 import type { DropMarkers } from "./drop-markers.ts";
-import { Head } from "./head.ts";
-import { chunkKey, chunkPrefix, prefixKeyRange, readChunkKey, sealKey } from "../catalog/rows.ts";
+import { HeadBuffer } from "./head.ts";
+import {
+  chunkKey,
+  chunkPrefix,
+  prefixKeyRange,
+  readChunkKey,
+  sealProgressKey,
+} from "../catalog/rows.ts";
 import { readSealWatermark } from "./sealer.ts";
-import { SeriesWriter } from "../columns/series-bytes.ts";
+import { SeriesByteWriter } from "../columns/series-bytes.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
 /** Writers wait when FROZEN_BACKPRESSURE heads are frozen, and are rejected above FROZEN_MAX. */
@@ -28,11 +34,11 @@ export interface HeadListOptions {
 export class HeadList {
   readonly #bytesMax: number;
   readonly #onFrozen: () => void;
-  readonly #writer = new SeriesWriter();
+  readonly #writer = new SeriesByteWriter();
   /**
    * The heads, oldest first and the active one last. Views share the array, so it is never mutated.
    */
-  #all: readonly Head[] = [];
+  #all: readonly HeadBuffer[] = [];
   readonly #waiting: (() => void)[] = [];
   readonly #shard: Pick<Shard, "nextIndex">;
   /** The log record of the newest chunk, and the number of chunks in that record. */
@@ -46,16 +52,16 @@ export class HeadList {
     this.#onFrozen = onFrozen;
   }
 
-  get all(): readonly Head[] {
+  get all(): readonly HeadBuffer[] {
     return this.#all;
   }
 
   /** The oldest head that no longer accepts writes. */
-  get oldestFrozen(): Head | undefined {
+  get oldestFrozen(): HeadBuffer | undefined {
     return this.#all.length > 1 ? this.#all[0] : undefined;
   }
 
-  get active(): Head {
+  get active(): HeadBuffer {
     const head = this.#all.at(-1);
     assert(head !== undefined, "One head always accepts writes");
     return head;
@@ -76,21 +82,21 @@ export class HeadList {
 
   /** Rebuilds the heads from chunk rows. `drops` must have been loaded from the same view. */
   load(view: ReadView, drops: DropMarkers): void {
-    const heads: Head[] = [];
+    const heads: HeadBuffer[] = [];
     const { start, end } = prefixKeyRange(chunkPrefix);
     for (const [key, bytes] of view.range(start, end)) {
       const { head: sequence } = readChunkKey(key);
       let head = heads.at(-1);
-      if (head?.sequence !== sequence) heads.push((head = new Head(sequence)));
+      if (head?.sequence !== sequence) heads.push((head = new HeadBuffer(sequence)));
       head.append(decodeChunk(bytes));
       head.durableRows = head.rowCount;
     }
     const newest = heads.at(-1)?.sequence ?? 0;
     // A head accepts no writes once it is being sealed or a drop marker applies to it.
-    const isFrozen = view.get(sealKey(newest)) !== undefined || drops.lastHead >= newest;
+    const isFrozen = view.get(sealProgressKey(newest)) !== undefined || drops.lastHead >= newest;
     if (newest === 0 || isFrozen) {
       const next = Math.max(newest, drops.lastHead) + 1;
-      heads.push(new Head(Math.max(next, readSealWatermark(view).nextHead)));
+      heads.push(new HeadBuffer(Math.max(next, readSealWatermark(view).nextHead)));
     }
     this.#all = heads;
     this.endWaiting();
@@ -115,7 +121,7 @@ export class HeadList {
     });
   }
 
-  #nextKey({ sequence: head }: Head): Key {
+  #nextKey({ sequence: head }: HeadBuffer): Key {
     const record = this.#shard.nextIndex;
     if (record !== this.#record) this.#place = 0;
     this.#record = record;
@@ -125,12 +131,12 @@ export class HeadList {
   /** Freezes the active head and starts a new one. Does nothing if the active head is empty. */
   freeze(): void {
     if (this.active.rowCount === 0) return;
-    this.#all = [...this.#all, new Head(this.active.sequence + 1)];
+    this.#all = [...this.#all, new HeadBuffer(this.active.sequence + 1)];
     this.#onFrozen();
   }
 
   /** Discards a head whose points have all been sealed into blocks. */
-  forget(head: Head): void {
+  forget(head: HeadBuffer): void {
     this.#all = this.#all.filter((each) => each !== head);
     this.endWaiting();
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
-import { Head } from "./head.ts";
+import { HeadBuffer } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
 import { MergedSource } from "./merged-source.ts";
 import type { PointSource } from "./point-source.ts";
@@ -10,7 +10,7 @@ import type { PointSource } from "./point-source.ts";
 type Fields = TestPoint["fields"];
 
 function source(sequence: number, points: readonly (readonly [bigint, Fields])[]): PointSource {
-  const head = new Head(sequence);
+  const head = new HeadBuffer(sequence);
   head.append(seriesBatch(points.map(([time, fields]) => ({ seriesId: 1, time, fields }))));
   const window = head.window(1, 0);
   assert.ok(window !== undefined);

@@ -10,12 +10,12 @@
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
 import { BLOCK_POINTS_MAX } from "./block.ts";
-import { BLOCK_BYTES_MAX, BlockEdit, readBlocks, storedBlock } from "./block-rows.ts";
+import { BLOCK_BYTES_MAX, WindowBlockEditor, readBlocks, openStoredBlock } from "./block-rows.ts";
 import type { StoredBlock } from "./block-rows.ts";
 import { lowerBound } from "./bounds.ts";
-import { joinSources } from "./concatenated-source.ts";
+import { combinePointSources } from "./concatenated-source.ts";
 import type { PointSource } from "./point-source.ts";
-import { allSpanClasses, windowBlocksRange, readBlockKey } from "../catalog/rows.ts";
+import { allBlockDurationClasses, windowBlocksRange, readBlockKey } from "../catalog/rows.ts";
 import type { StoredWindow } from "./window-stats.ts";
 import { emptyWindowStats, readWindowStats, writeWindowStats } from "./window-stats.ts";
 
@@ -59,7 +59,7 @@ export class BlockMerger {
 
   /** Performs as much of the merge as fits in one operation. */
   step(tx: Transaction): void {
-    const edit = new BlockEdit(tx, this.#window);
+    const edit = new WindowBlockEditor(tx, this.#window);
     const { points, blocks } = this.#window.stats;
     const from = this.#series ?? 0;
     const isSmall = points <= blocks * SMALL_POINTS;
@@ -74,7 +74,7 @@ export class BlockMerger {
   /**
    * Merges the blocks of a few series. Returns the series at which to resume, or undefined if done.
    */
-  #mergeFrom(tx: Transaction, edit: BlockEdit, from: number): number | undefined {
+  #mergeFrom(tx: Transaction, edit: WindowBlockEditor, from: number): number | undefined {
     let points = 0;
     let next = this.#nextSeries(tx, from);
     for (let i = 0; i < SERIES_PER_OPERATION && next !== undefined; i++) {
@@ -87,7 +87,7 @@ export class BlockMerger {
   }
 
   /** Works like #mergeFrom(), but scans the rows, which is far faster for many small series. */
-  #mergeSmall(tx: Transaction, edit: BlockEdit, from: number): number | undefined {
+  #mergeSmall(tx: Transaction, edit: WindowBlockEditor, from: number): number | undefined {
     const { start, end } = windowBlocksRange(this.#window, from);
     let rows: Row[] = [];
     let seriesId = from;
@@ -115,13 +115,13 @@ export class BlockMerger {
 
   #mergeSeries(
     tx: Transaction,
-    edit: BlockEdit,
+    edit: WindowBlockEditor,
     seriesId: number,
   ): { readonly points: number; readonly hasMore: boolean } {
     const { dirtyFrom: from, dirtyTo: to } = this.#window.stats;
     // Search all classes of block duration, because the blocks that this merge has already written
     // may be in any of them.
-    const range = { from, to, spans: allSpanClasses };
+    const range = { from, to, spans: allBlockDurationClasses };
     const blocks = readBlocks(tx, { ...this.#window, seriesId }, range);
     let points = 0;
     for (const group of groupBlocksToMerge(blocks)) {
@@ -150,9 +150,9 @@ export class BlockMerger {
 }
 
 /** Merges the blocks of a series. Returns true if the series must be read again to finish it. */
-function mergeRows(edit: BlockEdit, seriesId: number, rows: readonly Row[]): boolean {
+function mergeRows(edit: WindowBlockEditor, seriesId: number, rows: readonly Row[]): boolean {
   if (rows.length < 2) return false;
-  const groups = groupBlocksToMerge(rows.map(([key, bytes]) => storedBlock(key, bytes)));
+  const groups = groupBlocksToMerge(rows.map(([key, bytes]) => openStoredBlock(key, bytes)));
   return groups.some((group) => rewrite(edit, seriesId, group) || edit.isFull);
 }
 
@@ -184,10 +184,14 @@ export function groupBlocksToMerge(blocks: readonly StoredBlock[]): StoredBlock[
 /**
  * Merges a group of blocks, or only its first part if it is large. Returns true if blocks remain.
  */
-function rewrite(edit: BlockEdit, seriesId: number, group: readonly StoredBlock[]): boolean {
+function rewrite(
+  edit: WindowBlockEditor,
+  seriesId: number,
+  group: readonly StoredBlock[],
+): boolean {
   const { blocks, cut } = takePart(group);
   for (const block of blocks) edit.remove(block);
-  const merged = joinSources(blocks.map(({ source }) => source));
+  const merged = combinePointSources(blocks.map(({ source }) => source));
   edit.put(seriesId, merged, { start: 0, end: lowerBound(merged.offsets(), cut) });
   for (const { source } of blocks) {
     if (source.lastOffset < cut) continue;

@@ -19,18 +19,18 @@ import type { Column } from "../columns/column.ts";
 import type { PointSource } from "./point-source.ts";
 import { blockWindowPrefix } from "../catalog/rows.ts";
 import type { WindowId } from "../catalog/rows.ts";
-import { SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
-import { OFFSET_END } from "../catalog/series-time.ts";
+import { SeriesByteReader, SeriesByteWriter } from "../columns/series-bytes.ts";
+import { WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
 
 /**
  * The minimum number of points that a series needs in the in-memory head to get a newest-point row.
  * With fewer, its blocks are just as fast to read.
  */
-export const NEWEST_POINTS_MIN = 4;
+export const POINTS_FOR_NEWEST_ROW_MIN = 4;
 
 const noSeries = keyU32(0);
 const U32_MAX = 0xffffffff;
-const row = new SeriesWriter();
+const row = new SeriesByteWriter();
 
 /** Returns the newest point in the series' blocks, or undefined if it is not recorded. */
 export function readNewestPoint(
@@ -40,9 +40,9 @@ export function readNewestPoint(
 ): PointSource | undefined {
   const bytes = view.get(newestKey(at, seriesId));
   if (bytes === undefined) return undefined;
-  const reader = new SeriesReader(bytes);
+  const reader = new SeriesByteReader(bytes);
   const sequence = reader.integerInRange(0, U32_MAX);
-  const first = reader.integerInRange(0, OFFSET_END);
+  const first = reader.integerInRange(0, WINDOW_OFFSET_END_NS);
   return new BlockSource(bytes.subarray(reader.at), { sequence, first });
 }
 

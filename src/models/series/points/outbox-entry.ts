@@ -10,13 +10,13 @@
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import { jsonBytes, readJson } from "../catalog/catalog-rows.ts";
-import { forwardedMarkerKey } from "../catalog/rows.ts";
-import { corruptPointsError, SeriesWriter } from "../columns/series-bytes.ts";
+import { forwardedChunkMarkerKey } from "../catalog/rows.ts";
+import { corruptPointsError, SeriesByteWriter } from "../columns/series-bytes.ts";
 import { RowShapeTable } from "../lines/row-shape.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
 import { decodeDrop, encodeDrop } from "./drop-markers.ts";
-import type { DroppedPoints } from "./drop-markers.ts";
+import type { PointDropScope } from "./drop-markers.ts";
 import { fromStoredRemoval, toStoredRemoval } from "./removal-note.ts";
 import type { PointRemoval, StoredRemoval } from "./removal-note.ts";
 
@@ -26,11 +26,11 @@ const REMOVALS = 2;
 
 export type OutboxEntry =
   | { readonly kind: "points"; readonly batch: WriteBatch }
-  | { readonly kind: "drop"; readonly dropped: DroppedPoints }
+  | { readonly kind: "drop"; readonly dropped: PointDropScope }
   /** The removals all belong to the same measurement and policy. */
   | { readonly kind: "removals"; readonly removals: readonly PointRemoval[] };
 
-const writer = new SeriesWriter();
+const writer = new SeriesByteWriter();
 
 export function encodeOutboxEntry(entry: OutboxEntry): Buffer {
   const after = (kind: number, bytes: Uint8Array) => Buffer.concat([Buffer.of(kind), bytes]);
@@ -55,6 +55,6 @@ export function decodeOutboxEntry(value: Uint8Array): OutboxEntry {
 }
 
 export function markForwardedChunk(tx: Transaction): void {
-  tx.put(forwardedMarkerKey, new Uint8Array());
-  tx.delete(forwardedMarkerKey);
+  tx.put(forwardedChunkMarkerKey, new Uint8Array());
+  tx.delete(forwardedChunkMarkerKey);
 }

@@ -8,7 +8,7 @@
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import { jsonBytes, readJson } from "../catalog/catalog-rows.ts";
-import { removalKey } from "../catalog/rows.ts";
+import { removalNoteKey } from "../catalog/rows.ts";
 import { SECOND_NS, WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
@@ -23,8 +23,8 @@ export interface PointRemoval {
 export type StoredRemoval = Omit<PointRemoval, "time"> & { readonly time: string };
 
 export function logPointRemoval(tx: Transaction, removal: PointRemoval): void {
-  tx.put(removalKey, jsonBytes(toStoredRemoval(removal)));
-  tx.delete(removalKey);
+  tx.put(removalNoteKey, jsonBytes(toStoredRemoval(removal)));
+  tx.delete(removalNoteKey);
 }
 
 export function readRemoval(value: Uint8Array): PointRemoval {

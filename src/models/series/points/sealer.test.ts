@@ -8,12 +8,12 @@ import { BLOCK_BYTES_MAX, BLOCK_BYTES_PER_OPERATION, readBlocks } from "./block-
 import { DropMarkers } from "./drop-markers.ts";
 import { HeadList } from "./heads.ts";
 import {
-  allSpanClasses,
+  allBlockDurationClasses,
   blockPrefix,
   chunkPrefix,
   prefixKeyRange,
   readBlockKey,
-  sealPrefix,
+  sealProgressPrefix,
 } from "../catalog/rows.ts";
 import { readSealWatermark, HeadSealer } from "./sealer.ts";
 import { readWindowStats } from "./window-stats.ts";
@@ -54,7 +54,7 @@ test("HeadSealer makes blocks in several operations and deletes the chunks in th
   }
   assert.ok(operations > 2);
   assert.equal(count(shard, blockPrefix), SERIES);
-  assert.equal(count(shard, chunkPrefix) + count(shard, sealPrefix), 0);
+  assert.equal(count(shard, chunkPrefix) + count(shard, sealProgressPrefix), 0);
   for (const at of places) {
     const { points, blocks, seals } = readWindowStats(shard.tip, at);
     assert.deepEqual([points, blocks, seals], [SERIES / 2, SERIES / 2, 1]);
@@ -110,7 +110,7 @@ test("HeadSealer continues within a series that is too large for one operation",
       readWindowStats(shard.tip, at).bytes - before <= BLOCK_BYTES_PER_OPERATION + BLOCK_BYTES_MAX,
     );
   }
-  const range = { from: 0, to: times.length, spans: allSpanClasses };
+  const range = { from: 0, to: times.length, spans: allBlockDurationClasses };
   const blocks = readBlocks(shard.tip, { ...at, seriesId: 1 }, range);
   const offsets = blocks.flatMap(({ source }) => [...source.offsets()]);
   assert.deepEqual(

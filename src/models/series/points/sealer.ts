@@ -11,13 +11,18 @@
 import { keyU48Max } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { BlockEdit, sourceColumns, BLOCK_BYTES_PER_OPERATION } from "./block-rows.ts";
-import type { Head, HeadWindow } from "./head.ts";
+import { WindowBlockEditor, sourceColumns, BLOCK_BYTES_PER_OPERATION } from "./block-rows.ts";
+import type { HeadBuffer, HeadWindow } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
 import { MergedSource } from "./merged-source.ts";
 import type { SourceWithColumns } from "./newest-point.ts";
-import { headChunksRange, readChunkKey, sealedKey, sealKey } from "../catalog/rows.ts";
-import { SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
+import {
+  headChunksRange,
+  readChunkKey,
+  sealWatermarkKey,
+  sealProgressKey,
+} from "../catalog/rows.ts";
+import { SeriesByteReader, SeriesByteWriter } from "../columns/series-bytes.ts";
 import { NO_ROW } from "../index/series-table.ts";
 
 /**
@@ -31,8 +36,8 @@ const HOUR_MAX = 2 ** 31 - 1;
 
 /** Identifies the dropped windows and series, whose points must not be sealed. */
 export interface DroppedPointsFilter {
-  window(head: Head, window: HeadWindow): boolean;
-  series(head: Head, seriesId: number): boolean;
+  window(head: HeadBuffer, window: HeadWindow): boolean;
+  series(head: HeadBuffer, seriesId: number): boolean;
 }
 
 /** A partly sealed series, of which only the earliest `rows` rows are in blocks. */
@@ -45,7 +50,7 @@ interface PartlySealedSeries {
 
 /** Seals one frozen head, step by step. */
 export class HeadSealer {
-  readonly head: Head;
+  readonly head: HeadBuffer;
   readonly #dropped: DroppedPointsFilter;
   readonly #windows: readonly HeadWindow[];
   #window = 0;
@@ -55,15 +60,15 @@ export class HeadSealer {
   #begun: PartlySealedSeries | undefined;
 
   /** Resumes from the head's progress row, if there is one. */
-  constructor(head: Head, view: ReadView, dropped: DroppedPointsFilter) {
+  constructor(head: HeadBuffer, view: ReadView, dropped: DroppedPointsFilter) {
     this.head = head;
     this.#dropped = dropped;
     this.#windows = [...head.windows()].sort((a, b) => {
       return a.policyId - b.policyId || a.startHour - b.startHour;
     });
     this.#series = this.#seriesOf(0);
-    const place = view.get(sealKey(head.sequence));
-    if (place !== undefined) this.#skipTo(new SeriesReader(place));
+    const place = view.get(sealProgressKey(head.sequence));
+    if (place !== undefined) this.#skipTo(new SeriesByteReader(place));
   }
 
   /**
@@ -75,13 +80,13 @@ export class HeadSealer {
     let begun = this.#begun;
     let cost = 0;
     let written = 0;
-    let edit: BlockEdit | undefined;
+    let edit: WindowBlockEditor | undefined;
     const hasRoom = (): boolean => {
       return cost < SLICE_COST_MAX && written + (edit?.written ?? 0) < BLOCK_BYTES_PER_OPERATION;
     };
     while (window < this.#windows.length && hasRoom()) {
       const at = this.#windows[window] as HeadWindow;
-      edit ??= new BlockEdit(tx, at);
+      edit ??= new WindowBlockEditor(tx, at);
       const end = this.#dropped.window(this.head, at) ? done : series.length;
       while (done < end && hasRoom()) {
         const seriesId = series[done] as number;
@@ -114,7 +119,7 @@ export class HeadSealer {
 
   /** Seals one series. Returns the number of rows read, and `begun` if the series is unfinished. */
   #sealSeries(
-    edit: BlockEdit,
+    edit: WindowBlockEditor,
     window: HeadWindow,
     from: PartlySealedSeries,
   ): { readonly rows: number; readonly begun?: PartlySealedSeries } {
@@ -151,7 +156,7 @@ export class HeadSealer {
     },
   ): void {
     const { policyId, startHour } = this.#windows[at.window] as HeadWindow;
-    const writer = new SeriesWriter();
+    const writer = new SeriesByteWriter();
     writer.integer(policyId);
     writer.integer(startHour);
     writer.integer(at.done === 0 ? -1 : (at.series[at.done - 1] as number));
@@ -159,10 +164,10 @@ export class HeadSealer {
       writer.integer(at.begun.seriesId);
       writer.integer(at.begun.rows);
     }
-    tx.put(sealKey(this.head.sequence), writer.written());
+    tx.put(sealProgressKey(this.head.sequence), writer.written());
   }
 
-  #skipTo(place: SeriesReader): void {
+  #skipTo(place: SeriesByteReader): void {
     const policyId = place.integerInRange(0, U32_MAX);
     const startHour = place.integerInRange(HOUR_MIN, HOUR_MAX);
     const seriesId = place.integerInRange(-1, U32_MAX);
@@ -184,7 +189,7 @@ export class HeadSealer {
 }
 
 /** Deletes the chunks of a fully sealed head, and ensures that its number is never reused. */
-function finishHead(tx: Transaction, head: Head): void {
+function finishHead(tx: Transaction, head: HeadBuffer): void {
   const { start, end } = headChunksRange(head.sequence);
   const sealed = readSealWatermark(tx);
   const nextHead = Math.max(sealed.nextHead, head.sequence + 1);
@@ -192,12 +197,12 @@ function finishHead(tx: Transaction, head: Head): void {
   for (const [key] of tx.range(start, end, { reverse: true, limit: 1 })) {
     record = Math.max(record, readChunkKey(key).record);
   }
-  const writer = new SeriesWriter();
+  const writer = new SeriesByteWriter();
   writer.integer(nextHead);
   writer.integer(record);
-  tx.put(sealedKey, writer.written());
+  tx.put(sealWatermarkKey, writer.written());
   tx.deleteRange(start, end);
-  tx.delete(sealKey(head.sequence));
+  tx.delete(sealProgressKey(head.sequence));
 }
 
 /** The high-water marks of the heads that have been sealed. */
@@ -209,9 +214,9 @@ export interface SealWatermark {
 }
 
 export function readSealWatermark(view: ReadView): SealWatermark {
-  const bytes = view.get(sealedKey);
+  const bytes = view.get(sealWatermarkKey);
   if (bytes === undefined) return { nextHead: 1, record: 0 };
-  const reader = new SeriesReader(bytes);
+  const reader = new SeriesByteReader(bytes);
   const nextHead = reader.integerInRange(1, U32_MAX);
   return { nextHead, record: reader.left === 0 ? 0 : reader.integerInRange(0, keyU48Max) };
 }

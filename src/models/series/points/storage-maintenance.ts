@@ -13,15 +13,15 @@ import { CronosError } from "../../../base/errors.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { BlockEdit, readBlocks } from "./block-rows.ts";
+import { WindowBlockEditor, readBlocks } from "./block-rows.ts";
 import type { DropMarker, DropMarkers } from "./drop-markers.ts";
-import type { Head } from "./head.ts";
+import type { HeadBuffer } from "./head.ts";
 import type { HeadList } from "./heads.ts";
 import { BlockMerger } from "./merger.ts";
 import {
-  allSpanClasses,
+  allBlockDurationClasses,
   prefixKeyRange,
-  windowPrefix,
+  windowStatsPrefix,
   policyWindowsRange,
 } from "../catalog/rows.ts";
 import { HeadSealer } from "./sealer.ts";
@@ -46,7 +46,7 @@ const IDLE_TICKS = 12;
 const LARGE_IDLE_TICKS = 1;
 const LARGE_BYTES = 4 * 1024 * 1024;
 
-const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allSpanClasses };
+const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationClasses };
 
 export interface StorageMaintenanceOptions {
   readonly shard: Shard;
@@ -71,7 +71,7 @@ export class StorageMaintenance {
   /**
    * The active head and its row count at the last tick, and how many ticks it has been unchanged.
    */
-  #seen: { readonly head: Head; readonly rows: number; readonly ticks: number } | undefined;
+  #seen: { readonly head: HeadBuffer; readonly rows: number; readonly ticks: number } | undefined;
 
   constructor(options: StorageMaintenanceOptions) {
     this.#options = options;
@@ -198,7 +198,7 @@ export class StorageMaintenance {
     }
   }
 
-  async #seal(head: Head): Promise<void> {
+  async #seal(head: HeadBuffer): Promise<void> {
     const { heads, drops, shard } = this.#options;
     // Run an empty operation as a barrier. A frozen head accepts no writes, so all its points are
     // durable once that operation is.
@@ -217,7 +217,7 @@ export class StorageMaintenance {
 
   async #mergeWindows(seals: number): Promise<void> {
     const { shard } = this.#options;
-    const { start, end } = prefixKeyRange(windowPrefix);
+    const { start, end } = prefixKeyRange(windowStatsPrefix);
     for (const window of readWindows(shard.tip, { start, end })) {
       if (window.stats.seals < seals) continue;
       const merger = new BlockMerger(window);
@@ -233,7 +233,7 @@ export class StorageMaintenance {
 
   async #removeDropped(): Promise<void> {
     const { drops, heads } = this.#options;
-    const [oldest] = heads.all as [Head];
+    const [oldest] = heads.all as [HeadBuffer];
     for (const drop of drops.upTo(oldest.sequence - 1)) {
       if (drop.seriesIds !== undefined) await this.#removeSeries(drop, drop.seriesIds);
       await this.freeingStep((tx) => drops.remove(tx, drop));
@@ -297,7 +297,7 @@ export class StorageMaintenance {
 }
 
 function removeBlocks(tx: Transaction, window: StoredWindow, seriesIds: Uint32Array): void {
-  const edit = new BlockEdit(tx, window);
+  const edit = new WindowBlockEditor(tx, window);
   for (const seriesId of seriesIds) {
     for (const block of readBlocks(tx, { ...window, seriesId }, wholeWindow)) edit.remove(block);
     edit.forgetNewest(seriesId);

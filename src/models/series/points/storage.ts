@@ -26,19 +26,19 @@ import {
   windowRowsRange,
   policyBlocksRange,
   prefixKeyRange,
-  windowKey,
-  windowPrefix,
+  windowStatsKey,
+  windowStatsPrefix,
   policyWindowsRange,
 } from "../catalog/rows.ts";
 import type { KeyRange, WindowId } from "../catalog/rows.ts";
 import { ascendingIds } from "../index/series-ids.ts";
-import { HOUR_NS_BIG, OFFSET_END } from "../catalog/series-time.ts";
+import { HOUR_NS_BIG, WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
 import { StorageView } from "./view.ts";
-import { hasPointsElsewhere, seriesWithBlocks } from "./window-series.ts";
+import { hasPointsInOtherWindows, seriesWithBlocks } from "./window-series.ts";
 import type { StoredWindow } from "./window-stats.ts";
 import { emptyWindowStats, readWindows, WindowCache } from "./window-stats.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
-import type { DroppedPoints } from "./drop-markers.ts";
+import type { PointDropScope } from "./drop-markers.ts";
 import type { SeriesPresenceQuery } from "./window-series.ts";
 
 /** The maximum number of points in one batch. */
@@ -48,7 +48,7 @@ export const BATCH_ROWS_MAX = 100_000;
  * frozen heads may be in memory at the same time.
  */
 const HEAD_BYTES_MAX = 64 * 1024 * 1024;
-const OFFSET_END_BIG = BigInt(OFFSET_END);
+const OFFSET_END_BIG = BigInt(WINDOW_OFFSET_END_NS);
 
 /** Selects the points to delete from one retention policy. */
 export interface PointsToDelete {
@@ -137,7 +137,7 @@ export class SeriesStorage implements DerivedState {
   /**
    * Dispatches to dropSeries(), dropPolicy() or dropWindow(), depending on the scope of the drop.
    */
-  drop(tx: Transaction, { policyIds, startHour, seriesIds }: DroppedPoints): void {
+  drop(tx: Transaction, { policyIds, startHour, seriesIds }: PointDropScope): void {
     if (seriesIds !== undefined) return this.dropSeries(tx, { seriesIds, policyIds });
     for (const policyId of policyIds) {
       if (startHour === undefined) this.dropPolicy(tx, policyId);
@@ -155,7 +155,7 @@ export class SeriesStorage implements DerivedState {
   /** Drops all points in a window of a policy. The window can receive new points afterwards. */
   dropWindow(tx: Transaction, at: WindowId): void {
     deleteRange(tx, windowRowsRange(at));
-    tx.delete(windowKey(at));
+    tx.delete(windowStatsKey(at));
     this.#drop(tx, { policyIds: [at.policyId], startHour: at.startHour });
   }
 
@@ -184,7 +184,7 @@ export class SeriesStorage implements DerivedState {
    */
   hasPointsElsewhere(view: ReadView, series: SeriesPresenceQuery): boolean {
     const recent = { heads: this.#heads.all, drops: this.#drops };
-    return hasPointsElsewhere(view, series, recent);
+    return hasPointsInOtherWindows(view, series, recent);
   }
 
   /**
@@ -193,16 +193,17 @@ export class SeriesStorage implements DerivedState {
    */
   windows(policyId?: number): readonly StoredWindow[] {
     const range =
-      policyId === undefined ? prefixKeyRange(windowPrefix) : policyWindowsRange(policyId);
+      policyId === undefined ? prefixKeyRange(windowStatsPrefix) : policyWindowsRange(policyId);
     const windows = [...readWindows(this.#shard.durable, range)];
-    const known = new Set(windows.map(windowKey));
+    const known = new Set(windows.map(windowStatsKey));
     for (const head of this.#heads.all) {
       for (const window of head.windows()) {
         const { startHour } = window;
         const at = { policyId: window.policyId, startHour };
         if (policyId !== undefined && policyId !== at.policyId) continue;
-        if (known.has(windowKey(at)) || this.#drops.isWindowDurablyDropped(head, window)) continue;
-        known.add(windowKey(at));
+        if (known.has(windowStatsKey(at)) || this.#drops.isWindowDurablyDropped(head, window))
+          continue;
+        known.add(windowStatsKey(at));
         windows.push({ ...at, stats: emptyWindowStats });
       }
     }
@@ -278,7 +279,7 @@ export class SeriesStorage implements DerivedState {
     await this.#background.close();
   }
 
-  #drop(tx: Transaction, what: DroppedPoints): void {
+  #drop(tx: Transaction, what: PointDropScope): void {
     tx.atCommit((at) => {
       // Start a new head, so that the drop does not apply to points written from now on.
       this.#heads.freeze();

@@ -7,22 +7,22 @@ import { BlockReadAhead } from "./block-read-ahead.ts";
 import { blockSizes, firstBlock, latestBlockStart, readBlocks } from "./block-rows.ts";
 import type { Column } from "../columns/column.ts";
 import type { DropMarkers } from "./drop-markers.ts";
-import type { Head, HeadWindow } from "./head.ts";
+import type { HeadBuffer, HeadWindow } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
 import { readNewestPoint } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";
 import { scanSources } from "./scan.ts";
 import type { WindowScanOptions } from "./scan.ts";
 import type { PointBatch, ScanRange, SeriesLocation, SeriesView } from "../columns/series-scan.ts";
-import { HOUR_NS_BIG, OFFSET_END } from "../catalog/series-time.ts";
+import { HOUR_NS_BIG, WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
 import type { WindowCache } from "./window-stats.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 
-const OFFSET_END_BIG = BigInt(OFFSET_END);
+const OFFSET_END_BIG = BigInt(WINDOW_OFFSET_END_NS);
 
 /** A head, with the row count and the windows that are visible to a view. */
 interface HeadPart {
-  readonly head: Head;
+  readonly head: HeadBuffer;
   readonly rows: number;
   readonly windows: readonly HeadWindow[];
 }
@@ -68,7 +68,7 @@ interface PartEnd {
 }
 
 interface ViewParts {
-  readonly heads: readonly Head[];
+  readonly heads: readonly HeadBuffer[];
   readonly drops: DropMarkers;
   /** The cache of window statistics, which must match the snapshot. */
   readonly stored: WindowCache;
@@ -137,7 +137,7 @@ export class StorageView implements SeriesView {
     { fieldIds, startHours, from, to }: ReadCostRequest,
   ): ReadCost {
     const cost = { windows: 0, cachedValues: 0, sealedWindows: 0, blocks: 0, blockBytes: 0 };
-    const range = { from: 0, to: OFFSET_END };
+    const range = { from: 0, to: WINDOW_OFFSET_END_NS };
     for (const { startHour, spans, heads } of this.#windowsOf(policyId)) {
       if (!startHours.has(startHour)) continue;
       const at = { policyId, startHour, seriesId };

@@ -1,9 +1,9 @@
 /** Finds the series that have points in a window, and checks whether they have points elsewhere. */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DropMarkers } from "./drop-markers.ts";
-import type { Head } from "./head.ts";
+import type { HeadBuffer } from "./head.ts";
 import {
-  allSpanClasses,
+  allBlockDurationClasses,
   blockRangesBetween,
   windowBlocksRange,
   readBlockKey,
@@ -13,7 +13,7 @@ import type { WindowId } from "../catalog/rows.ts";
 import { NO_ROW } from "../index/series-table.ts";
 import { readWindows } from "./window-stats.ts";
 
-const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allSpanClasses };
+const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationClasses };
 
 /** Returns up to `limit` ascending ids, starting at `from`, of series with blocks in the window. */
 export function seriesWithBlocks(
@@ -41,10 +41,10 @@ export interface SeriesPresenceQuery {
 }
 
 /** Returns whether a series has points in any window of the given policies except `series.but`. */
-export function hasPointsElsewhere(
+export function hasPointsInOtherWindows(
   view: ReadView,
   series: SeriesPresenceQuery,
-  recent: { readonly heads: readonly Head[]; readonly drops: DropMarkers },
+  recent: { readonly heads: readonly HeadBuffer[]; readonly drops: DropMarkers },
 ): boolean {
   const { seriesId, policyIds, but } = series;
   const isElsewhere = ({ policyId, startHour }: WindowId): boolean => {

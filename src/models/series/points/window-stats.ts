@@ -13,9 +13,9 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { readWindowKey, windowKey, policyWindowsRange } from "../catalog/rows.ts";
+import { readWindowStatsKey, windowStatsKey, policyWindowsRange } from "../catalog/rows.ts";
 import type { KeyRange, WindowId } from "../catalog/rows.ts";
-import { corruptPointsError, SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
+import { corruptPointsError, SeriesByteReader, SeriesByteWriter } from "../columns/series-bytes.ts";
 
 const FORMAT = 1;
 
@@ -47,25 +47,25 @@ export const emptyWindowStats: WindowStats = {
 };
 
 export function readWindowStats(view: ReadView, at: WindowId): WindowStats {
-  const bytes = view.get(windowKey(at));
+  const bytes = view.get(windowStatsKey(at));
   return bytes === undefined ? emptyWindowStats : decode(bytes);
 }
 
 /** Stores a window's statistics, or deletes them if the window has no blocks. */
 export function writeWindowStats(tx: Transaction, at: WindowId, stats: WindowStats): void {
-  if (stats.blocks === 0) return tx.delete(windowKey(at));
-  const writer = new SeriesWriter();
+  if (stats.blocks === 0) return tx.delete(windowStatsKey(at));
+  const writer = new SeriesByteWriter();
   writer.u8(FORMAT);
   const { points, blocks, bytes, spans, seals, dirtyFrom, dirtyTo, newest } = stats;
   const numbers = [points, blocks, bytes, spans, seals, dirtyFrom, dirtyTo, newest];
   for (const number of numbers) writer.integer(number);
-  tx.put(windowKey(at), writer.written());
+  tx.put(windowStatsKey(at), writer.written());
 }
 
 /** Returns the windows in a key range, ordered by policy and time. */
 export function readWindows(view: ReadView, range: KeyRange): readonly StoredWindow[] {
   return Array.from(view.range(range.start, range.end), ([key, bytes]) => {
-    return { ...readWindowKey(key), stats: decode(bytes) };
+    return { ...readWindowStatsKey(key), stats: decode(bytes) };
   });
 }
 
@@ -81,7 +81,7 @@ export class WindowCache {
 }
 
 function decode(bytes: Uint8Array): WindowStats {
-  const reader = new SeriesReader(bytes);
+  const reader = new SeriesByteReader(bytes);
   if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a window is not 1");
   const next = (): number => reader.integerInRange(0, Number.MAX_SAFE_INTEGER);
   return {

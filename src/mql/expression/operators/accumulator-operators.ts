@@ -6,14 +6,14 @@ import { must } from "../../../base/assert.ts";
 import { countWork } from "../../../base/work-meter.ts";
 import { isArray } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { interruptibleLoop, finishInterruptibly, shouldPause } from "../../pauses.ts";
+import { interruptibleLoop, finishInterruptibly, shouldYieldToEventLoop } from "../../pauses.ts";
 import type { Pausable } from "../../steps.ts";
 import type { Expression } from "../expression.ts";
-import { compositeExpression, variadicOperator } from "../operator.ts";
+import { compositeExpression, defineVariadicOperator } from "../operator.ts";
 import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { PercentileAccumulator, parsePercentileSpec } from "../percentile.ts";
 import type { MaybeValue } from "../scope.ts";
-import { addOrReturnSteps, valueAccumulators } from "../value-accumulators.ts";
+import { addNowOrInSteps, valueAccumulators } from "../value-accumulators.ts";
 import type { ValueAccumulator } from "../value-accumulators.ts";
 
 export const accumulatorOperators: OperatorTable = {
@@ -28,7 +28,7 @@ export const accumulatorOperators: OperatorTable = {
 };
 
 function accumulating(name: string): Operator {
-  return variadicOperator((values, { scope }) => {
+  return defineVariadicOperator((values, { scope }) => {
     const accumulator = must(valueAccumulators.get(name))(scope.query.collation);
     const [only] = values;
     const elements: readonly MaybeValue[] = values.length === 1 && isArray(only) ? only : values;
@@ -69,9 +69,9 @@ function* accumulatedInSteps(
   all: readonly MaybeValue[],
 ): Pausable<MaybeValue> {
   for (const element of all) {
-    const steps = addOrReturnSteps(accumulator, element);
+    const steps = addNowOrInSteps(accumulator, element);
     if (steps !== undefined) yield* steps;
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
   return accumulator.result();
 }

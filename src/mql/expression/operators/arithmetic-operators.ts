@@ -16,37 +16,37 @@ import {
   toExactBigInt,
 } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
-import { BsonDate, Decimal128, Double, isNumeric, typeName } from "../../../bson/types.ts";
+import { BsonDate, Decimal128, Double, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
-import { binaryOperator, unaryOperator, variadicOperator } from "../operator.ts";
+import { defineBinaryOperator, defineUnaryOperator, defineVariadicOperator } from "../operator.ts";
 import type { Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
 
 export const arithmeticOperators: OperatorTable = {
-  $add: variadicOperator(sum),
-  $subtract: binaryOperator(difference),
-  $multiply: variadicOperator(product),
-  $divide: binaryOperator(quotient),
-  $mod: binaryOperator(remainder),
-  $abs: numericOperator((value) => {
+  $add: defineVariadicOperator(sum),
+  $subtract: defineBinaryOperator(difference),
+  $multiply: defineVariadicOperator(product),
+  $divide: defineBinaryOperator(quotient),
+  $mod: defineBinaryOperator(remainder),
+  $abs: defineNumericOperator((value) => {
     const result = absolute(value);
     if (result === undefined) throw mqlError(28680, "can't take $abs of long long min");
     return result;
   }),
-  $ceil: numericOperator((value) => round(value, "ceil") ?? value),
-  $floor: numericOperator((value) => round(value, "floor") ?? value),
+  $ceil: defineNumericOperator((value) => round(value, "ceil") ?? value),
+  $floor: defineNumericOperator((value) => round(value, "floor") ?? value),
   $round: rounding("even"),
   $trunc: rounding("cut"),
 };
 
 /** Declares an operator on one number. It returns null for a null or missing operand. */
-export function numericOperator(apply: (value: BsonNumber) => BsonNumber): Operator {
-  return unaryOperator((value, { name }) => {
+export function defineNumericOperator(apply: (value: BsonNumber) => BsonNumber): Operator {
+  return defineUnaryOperator((value, { name }) => {
     if (isNumeric(value)) return apply(value);
     if (isNullish(value)) return null;
-    throw mqlError(28765, `${name} only supports numeric types, not ${typeName(value)}`);
+    throw mqlError(28765, `${name} only supports numeric types, not ${typeNameOfValue(value)}`);
   });
 }
 
@@ -74,7 +74,7 @@ function sum(values: readonly MaybeValue[]): MaybeValue {
       total = add(total, value);
     } else {
       const text = "$add only supports numeric or date types, not";
-      throw mqlError("TypeMismatch", `${text} ${typeName(value)}`);
+      throw mqlError("TypeMismatch", `${text} ${typeNameOfValue(value)}`);
     }
   }
   if (hasDate) return dateAt(roundedDouble(total), "$add");
@@ -93,7 +93,10 @@ function difference(a: MaybeValue, b: MaybeValue): MaybeValue {
     if (b instanceof BsonDate) return BigInt(a.ms) - BigInt(b.ms);
     if (isNumeric(b)) return dateAt(a.ms - roundedDouble(b), "$subtract");
   }
-  throw mqlError("TypeMismatch", `can't $subtract ${typeName(b)} from ${typeName(a)}`);
+  throw mqlError(
+    "TypeMismatch",
+    `can't $subtract ${typeNameOfValue(b)} from ${typeNameOfValue(a)}`,
+  );
 }
 
 function product(values: readonly MaybeValue[]): MaybeValue {
@@ -103,7 +106,7 @@ function product(values: readonly MaybeValue[]): MaybeValue {
     if (isNullish(value)) return null;
     if (!isNumeric(value)) {
       const text = "$multiply only supports numeric types, not";
-      throw mqlError("TypeMismatch", `${text} ${typeName(value)}`);
+      throw mqlError("TypeMismatch", `${text} ${typeNameOfValue(value)}`);
     }
     isShort &&= typeof value === "number";
     total = multiply(total, value);
@@ -117,7 +120,7 @@ function quotient(a: MaybeValue, b: MaybeValue): MaybeValue {
     return divide(a, b);
   }
   if (isNullish(a) || isNullish(b)) return null;
-  const types = `${typeName(a)} and ${typeName(b)}`;
+  const types = `${typeNameOfValue(a)} and ${typeNameOfValue(b)}`;
   throw mqlError("TypeMismatch", `$divide only supports numeric types, not ${types}`);
 }
 
@@ -129,7 +132,7 @@ function remainder(a: MaybeValue, b: MaybeValue): MaybeValue {
     throw mqlError(isDecimal ? 5733415 : 16610, "can't $mod by zero");
   }
   if (isNullish(a) || isNullish(b)) return null;
-  const types = `${typeName(a)} and ${typeName(b)}`;
+  const types = `${typeNameOfValue(a)} and ${typeNameOfValue(b)}`;
   throw mqlError(16611, `$mod only supports numeric types, not ${types}`);
 }
 
@@ -138,12 +141,12 @@ const PLACES_MAX = 100;
 
 /** Declares $round or $trunc, whose operands are [value, places]. */
 function rounding(mode: "even" | "cut"): Operator {
-  return variadicOperator(
+  return defineVariadicOperator(
     (values, { name }) => {
       const [value, places] = values.length === 1 ? [values[0], 0] : values;
       if (isNullish(value) || isNullish(places)) return null;
       if (!isNumeric(value)) {
-        throw mqlError(51081, `${name} only supports numeric types, not ${typeName(value)}`);
+        throw mqlError(51081, `${name} only supports numeric types, not ${typeNameOfValue(value)}`);
       }
       const count = isNumeric(places) ? toExactBigInt(places) : undefined;
       if (count === undefined) {

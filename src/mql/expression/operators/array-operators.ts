@@ -1,17 +1,17 @@
 /** Implements the operators that index, slice, search and build arrays. */
 import { countWork } from "../../../base/work-meter.ts";
-import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
+import { isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { interruptibleLoop, trackRetainedBytes } from "../../pauses.ts";
 import { showValue } from "../../show-value.ts";
 import type { Expression } from "../expression.ts";
 import {
-  binaryOperator,
+  defineBinaryOperator,
   compositeExpression,
   compileOperands,
-  unaryOperator,
-  variadicOperator,
+  defineUnaryOperator,
+  defineVariadicOperator,
 } from "../operator.ts";
 import type { OperatorCall, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
@@ -25,15 +25,15 @@ const SHORT_LENGTH = 64;
 const ENTRY_BYTES = 200;
 
 export const arrayOperators: OperatorTable = {
-  $arrayElemAt: binaryOperator(elementAt),
-  $first: unaryOperator((value, call) => endOf(value, call, 0)),
-  $last: unaryOperator((value, call) => endOf(value, call, -1)),
-  $concatArrays: variadicOperator(concatArrays),
-  $in: binaryOperator((value, array, { scope }) => {
+  $arrayElemAt: defineBinaryOperator(elementAt),
+  $first: defineUnaryOperator((value, call) => endOf(value, call, 0)),
+  $last: defineUnaryOperator((value, call) => endOf(value, call, -1)),
+  $concatArrays: defineVariadicOperator(concatArrays),
+  $in: defineBinaryOperator((value, array, { scope }) => {
     if (!isArray(array)) {
       throw mqlError(
         40081,
-        `$in requires an array as a second argument, found: ${typeName(array)}`,
+        `$in requires an array as a second argument, found: ${typeNameOfValue(array)}`,
       );
     }
     scope.work.countCopies(array.length);
@@ -46,25 +46,28 @@ export const arrayOperators: OperatorTable = {
       () => isFound,
     );
   }),
-  $indexOfArray: variadicOperator(indexOf, { min: 2, max: 4 }),
-  $isArray: unaryOperator((value) => isArray(value)),
-  $range: variadicOperator(range, { min: 2, max: 3 }),
-  $reverseArray: unaryOperator((value, { scope }) => {
+  $indexOfArray: defineVariadicOperator(indexOf, { min: 2, max: 4 }),
+  $isArray: defineUnaryOperator((value) => isArray(value)),
+  $range: defineVariadicOperator(range, { min: 2, max: 3 }),
+  $reverseArray: defineUnaryOperator((value, { scope }) => {
     if (isNullish(value)) return null;
     if (!isArray(value)) {
       const text = "The argument to $reverseArray must be an array, but was of type";
-      throw mqlError(34435, `${text}: ${typeName(value)}`);
+      throw mqlError(34435, `${text}: ${typeNameOfValue(value)}`);
     }
     scope.work.countCopies(value.length);
     return value.toReversed();
   }),
   $size: compileSize,
-  $slice: variadicOperator(slice, { min: 2, max: 3 }),
-  $arrayToObject: unaryOperator(toObject),
-  $objectToArray: unaryOperator((value) => {
+  $slice: defineVariadicOperator(slice, { min: 2, max: 3 }),
+  $arrayToObject: defineUnaryOperator(toObject),
+  $objectToArray: defineUnaryOperator((value) => {
     if (isNullish(value)) return null;
     if (!isDocument(value)) {
-      throw mqlError(40390, `$objectToArray requires a document input, found: ${typeName(value)}`);
+      throw mqlError(
+        40390,
+        `$objectToArray requires a document input, found: ${typeNameOfValue(value)}`,
+      );
     }
     const fields = value.entries();
     const entries: BsonValue[] = [];
@@ -87,7 +90,7 @@ function compileSize(argument: BsonValue, call: OperatorCall): Expression {
     const value = operand.evaluate(document, variables);
     if (isArray(value)) return value.length;
     const text = "The argument to $size must be an array, but was of type";
-    throw mqlError(17124, `${text}: ${typeName(value)}`);
+    throw mqlError(17124, `${text}: ${typeNameOfValue(value)}`);
   });
 }
 
@@ -95,11 +98,11 @@ function elementAt(array: MaybeValue, position: MaybeValue): MaybeValue {
   if (isNullish(array) || isNullish(position)) return null;
   if (!isArray(array)) {
     const text = "$arrayElemAt's first argument must be an array, but is";
-    throw mqlError(28689, `${text} ${typeName(array)}`);
+    throw mqlError(28689, `${text} ${typeNameOfValue(array)}`);
   }
   if (!isNumeric(position)) {
     const text = "$arrayElemAt's second argument must be a numeric value, but is";
-    throw mqlError(28690, `${text} ${typeName(position)}`);
+    throw mqlError(28690, `${text} ${typeNameOfValue(position)}`);
   }
   const at = int32Of(position);
   if (at === undefined) {
@@ -112,7 +115,7 @@ function elementAt(array: MaybeValue, position: MaybeValue): MaybeValue {
 function endOf(value: MaybeValue, { name }: OperatorCall, at: 0 | -1): MaybeValue {
   if (isNullish(value)) return null;
   if (isArray(value)) return value.at(at);
-  throw mqlError(28689, `${name}'s argument must be an array, but is ${typeName(value)}`);
+  throw mqlError(28689, `${name}'s argument must be an array, but is ${typeNameOfValue(value)}`);
 }
 
 export function concatArrays(
@@ -123,7 +126,7 @@ export function concatArrays(
   for (const value of values) {
     if (isNullish(value)) return null;
     if (!isArray(value)) {
-      throw mqlError(28664, `$concatArrays only supports arrays, not ${typeName(value)}`);
+      throw mqlError(28664, `$concatArrays only supports arrays, not ${typeNameOfValue(value)}`);
     }
     length += value.length;
   }
@@ -142,9 +145,9 @@ function indexOf(
   if (isNullish(array)) return null;
   if (!isArray(array)) {
     const text = "$indexOfArray requires an array as a first argument, found";
-    throw mqlError(40090, `${text}: ${typeName(array)}`);
+    throw mqlError(40090, `${text}: ${typeNameOfValue(array)}`);
   }
-  const [start, end] = searchBounds(bounds, "$indexOfArray");
+  const [start, end] = parseIndexOfBounds(bounds, "$indexOfArray");
   scope.work.countCopies(array.length);
   let found = -1;
   const visit = (at: number): boolean => {
@@ -155,7 +158,7 @@ function indexOf(
 }
 
 /** Validates the optional start and end indexes of $indexOfArray, $indexOfBytes and $indexOfCP. */
-export function searchBounds(
+export function parseIndexOfBounds(
   bounds: readonly MaybeValue[],
   name: string,
 ): readonly [start: number, end: number] {
@@ -163,7 +166,7 @@ export function searchBounds(
     const which = position === 0 ? "starting" : "ending";
     const at = int32Of(bound);
     if (at === undefined) {
-      const found = `found a value of type: ${typeName(bound)}, with value: ${showValue(bound)}`;
+      const found = `found a value of type: ${typeNameOfValue(bound)}, with value: ${showValue(bound)}`;
       throw mqlError(40096, `${name} requires an integral ${which} index, ${found}`);
     }
     if (at >= 0) return at;
@@ -198,7 +201,7 @@ function rangePart(value: MaybeValue, which: string, code: number): number {
   const article = which === "ending" ? "an" : "a";
   if (!isNumeric(value)) {
     const text = `$range requires a numeric ${which} value, found value of type`;
-    throw mqlError(code, `${text}: ${typeName(value)}`);
+    throw mqlError(code, `${text}: ${typeNameOfValue(value)}`);
   }
   const text = `$range requires ${article} ${which} value that can be represented as a`;
   throw mqlError(code + 1, `${text} 32-bit integer, found value: ${showValue(value)}`);
@@ -209,7 +212,7 @@ function slice(values: readonly MaybeValue[], { scope }: OperatorCall): MaybeVal
   const [array] = values;
   if (!isArray(array)) {
     const text = "First argument to $slice must be an array, but is of type";
-    throw mqlError(28724, `${text}: ${typeName(array)}`);
+    throw mqlError(28724, `${text}: ${typeNameOfValue(array)}`);
   }
   scope.work.countCopies(array.length);
   const second = slicePart(values[1], "Second", 28725);
@@ -225,7 +228,7 @@ function slicePart(value: MaybeValue, which: string, code: number): number {
   if (part !== undefined) return part;
   if (!isNumeric(value)) {
     const text = `${which} argument to $slice must be numeric, but is of type`;
-    throw mqlError(code, `${text}: ${typeName(value)}`);
+    throw mqlError(code, `${text}: ${typeNameOfValue(value)}`);
   }
   const text = `${which} argument to $slice can't be represented as a 32-bit integer`;
   throw mqlError(code + 1, `${text}: ${showValue(value)}`);
@@ -234,12 +237,18 @@ function slicePart(value: MaybeValue, which: string, code: number): number {
 function toObject(array: MaybeValue): MaybeValue {
   if (isNullish(array)) return null;
   if (!isArray(array)) {
-    throw mqlError(40386, `$arrayToObject requires an array input, found: ${typeName(array)}`);
+    throw mqlError(
+      40386,
+      `$arrayToObject requires an array input, found: ${typeNameOfValue(array)}`,
+    );
   }
   const result = new Map<string, BsonValue>();
   const [first] = array;
   if (first !== undefined && !isArray(first) && !isDocument(first)) {
-    throw mqlError(40398, `Unrecognised input type format for $arrayToObject: ${typeName(first)}`);
+    throw mqlError(
+      40398,
+      `Unrecognised input type format for $arrayToObject: ${typeNameOfValue(first)}`,
+    );
   }
   const visit = (at: number): void => {
     const element = array[at] as BsonValue;
@@ -262,7 +271,10 @@ const inconsistent = [
 
 function pairIn(element: BsonValue): Entry {
   if (!isArray(element)) {
-    throw mqlError(40396, `${inconsistent} Array was detected, now found: ${typeName(element)}`);
+    throw mqlError(
+      40396,
+      `${inconsistent} Array was detected, now found: ${typeNameOfValue(element)}`,
+    );
   }
   const [key, value] = element;
   if (element.length !== 2 || value === undefined) {
@@ -271,12 +283,15 @@ function pairIn(element: BsonValue): Entry {
   }
   if (typeof key === "string") return [key, value];
   const text = "$arrayToObject requires an array of key-value pairs, where the key must be of type";
-  throw mqlError(40395, `${text} string. Found key type: ${typeName(key)}`);
+  throw mqlError(40395, `${text} string. Found key type: ${typeNameOfValue(key)}`);
 }
 
 function entryIn(element: BsonValue): Entry {
   if (!isDocument(element)) {
-    throw mqlError(40391, `${inconsistent} Object was detected, now found: ${typeName(element)}`);
+    throw mqlError(
+      40391,
+      `${inconsistent} Object was detected, now found: ${typeNameOfValue(element)}`,
+    );
   }
   const text = "$arrayToObject requires an object";
   if (element.size !== 2) {
@@ -290,6 +305,6 @@ function entryIn(element: BsonValue): Entry {
     throw mqlError(40393, `${text} with keys 'k' and 'v'. ${found}`);
   }
   if (typeof key === "string") return [key, value];
-  const found = `must be of type string. Found type: ${typeName(key)}`;
+  const found = `must be of type string. Found type: ${typeNameOfValue(key)}`;
   throw mqlError(40394, `${text} with keys 'k' and 'v', where the value of 'k' ${found}`);
 }

@@ -1,8 +1,8 @@
 /** Implements the bitwise operators on integers. */
 import { isInteger } from "../../../bson/arithmetic.ts";
-import { isNumeric, typeName } from "../../../bson/types.ts";
+import { isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { unaryOperator, variadicOperator } from "../operator.ts";
+import { defineUnaryOperator, defineVariadicOperator } from "../operator.ts";
 import type { Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
@@ -11,12 +11,12 @@ export const bitOperators: OperatorTable = {
   $bitAnd: combining(-1, (a, b) => a & b),
   $bitOr: combining(0, (a, b) => a | b),
   $bitXor: combining(0, (a, b) => a ^ b),
-  $bitNot: unaryOperator((value) => {
+  $bitNot: defineUnaryOperator((value) => {
     if (isNullish(value)) return null;
     const whole = integerOf(value);
     if (whole === undefined) {
       const text = "$bitNot only supports int and long, not";
-      throw mqlError("TypeMismatch", `${text}: ${typeName(value)}.`);
+      throw mqlError("TypeMismatch", `${text}: ${typeNameOfValue(value)}.`);
     }
     return typeof whole === "number" ? ~whole : ~whole;
   }),
@@ -31,7 +31,7 @@ function integerOf(value: MaybeValue): number | bigint | undefined {
  * otherwise.
  */
 function combining(none: number, combine: (a: bigint, b: bigint) => bigint): Operator {
-  return variadicOperator((values, { name }) => {
+  return defineVariadicOperator((values, { name }) => {
     let result = BigInt(none);
     let isLong = false;
     for (const value of values) {

@@ -1,17 +1,23 @@
 /** Implements the comparison, boolean and conditional operators, as well as $let and $literal. */
-import { isArray, isDocument, isNumeric, typeName, undefinedValue } from "../../../bson/types.ts";
+import {
+  isArray,
+  isDocument,
+  isNumeric,
+  typeNameOfValue,
+  undefinedValue,
+} from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { isZero } from "../../../bson/arithmetic.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { Expression } from "../expression.ts";
 import {
-  binaryOperator,
+  defineBinaryOperator,
   compositeExpression,
   constantExpression,
   fieldsReadBy,
   compileOperands,
   parseParameters,
-  unaryOperator,
+  defineUnaryOperator,
 } from "../operator.ts";
 import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { checkNewVariable } from "../references.ts";
@@ -29,7 +35,7 @@ export const conditionOperators: OperatorTable = {
   $cmp: comparison((order) => Math.sign(order)),
   $and: junction(false),
   $or: junction(true),
-  $not: unaryOperator((value) => !isTruthy(value)),
+  $not: defineUnaryOperator((value) => !isTruthy(value)),
   $cond: compileCond,
   $ifNull: compileIfNull,
   $switch: compileSwitch,
@@ -46,7 +52,7 @@ export function isTruthy(value: MaybeValue): boolean {
 }
 
 function comparison(answer: (order: number) => boolean | number): Operator {
-  return binaryOperator((a, b, { scope }) => answer(scope.compare(a, b)));
+  return defineBinaryOperator((a, b, { scope }) => answer(scope.compare(a, b)));
 }
 
 /** Declares $and or $or. Evaluation stops at the first operand whose truth value is `decisive`. */
@@ -116,7 +122,7 @@ function compileSwitch(argument: BsonValue, { scope }: OperatorCall): Expression
   if (!isDocument(argument)) {
     throw mqlError(
       40060,
-      `$switch requires an object as an argument, found: ${typeName(argument)}`,
+      `$switch requires an object as an argument, found: ${typeNameOfValue(argument)}`,
     );
   }
   for (const name of argument.keys()) {
@@ -126,7 +132,7 @@ function compileSwitch(argument: BsonValue, { scope }: OperatorCall): Expression
   const list = argument.get("branches") ?? [];
   if (!isArray(list)) {
     const text = "$switch expected an array for 'branches'";
-    throw mqlError(40061, `${text}, found: ${typeName(list)}`);
+    throw mqlError(40061, `${text}, found: ${typeNameOfValue(list)}`);
   }
   if (list.length === 0) throw mqlError(40068, "$switch requires at least one branch.");
   const branches = list.map((branch): Branch => {
@@ -153,7 +159,7 @@ function branchParts(branch: BsonValue): readonly [BsonValue, BsonValue] {
   if (!isDocument(branch)) {
     throw mqlError(
       40062,
-      `$switch expected each branch to be an object, found: ${typeName(branch)}`,
+      `$switch expected each branch to be an object, found: ${typeNameOfValue(branch)}`,
     );
   }
   for (const name of branch.keys()) {

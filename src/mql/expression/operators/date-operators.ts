@@ -2,19 +2,19 @@
 import { TIME_MAX, utc } from "../../../base/time-zone.ts";
 import type { TimeZone } from "../../../base/time-zone.ts";
 import { toExactBigInt } from "../../../bson/arithmetic.ts";
-import { BsonDate, isNumeric, typeName } from "../../../bson/types.ts";
+import { BsonDate, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
 import {
-  checkedTime,
+  requireTimeInRange,
   unixMsOfValue,
-  unitArgument,
+  parseUnitArgument,
   findTimeUnit,
-  weekdayArgument,
-  zoneArgument,
+  parseWeekdayArgument,
+  parseZoneArgument,
 } from "../date-arguments.ts";
 import { addTimeUnits, countTimeUnits, truncateTime } from "../date-arithmetic.ts";
-import { namedArgsOperator } from "../operator.ts";
+import { defineNamedArgsOperator } from "../operator.ts";
 import type { OperatorCall, ParameterValues, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
@@ -22,7 +22,7 @@ import type { MaybeValue } from "../scope.ts";
 export const dateOperators: OperatorTable = {
   $dateAdd: dateAddOperator(1),
   $dateSubtract: dateAddOperator(-1),
-  $dateDiff: namedArgsOperator(
+  $dateDiff: defineNamedArgsOperator(
     {
       required: ["startDate", "endDate", "unit"],
       optional: ["timezone", "startOfWeek"],
@@ -31,7 +31,7 @@ export const dateOperators: OperatorTable = {
     },
     difference,
   ),
-  $dateTrunc: namedArgsOperator(
+  $dateTrunc: defineNamedArgsOperator(
     {
       required: ["date", "unit"],
       optional: ["binSize", "timezone", "startOfWeek"],
@@ -51,7 +51,7 @@ export function hasNullishParameter(given: ParameterValues<string>, except?: str
 }
 
 export function timeZoneParameter({ timezone }: ParameterValues<"timezone">): TimeZone {
-  return timezone === undefined ? utc : zoneArgument(timezone);
+  return timezone === undefined ? utc : parseZoneArgument(timezone);
 }
 
 function dateAddOperator(sign: 1 | -1): Operator {
@@ -61,7 +61,7 @@ function dateAddOperator(sign: 1 | -1): Operator {
     codes: { notDocument: 5166400, unknown: 5166401, missing: 5166402 },
     isOld: true,
   } as const;
-  return namedArgsOperator(parameters, (given, { name }) => {
+  return defineNamedArgsOperator(parameters, (given, { name }) => {
     if (hasNullishParameter(given)) return null;
     const time = unixMsOfValue(given.startDate);
     if (time === undefined) {
@@ -95,7 +95,7 @@ function difference(
   if (hasNullishParameter(given, "startOfWeek")) return null;
   const start = dateFor(given.startDate, "startDate");
   const end = dateFor(given.endDate, "endDate");
-  const unit = unitArgument(given.unit, name);
+  const unit = parseUnitArgument(given.unit, name);
   const first = unit === "week" ? firstDayOfWeek(given, name) : 0;
   if (first === undefined) return null;
   return BigInt(
@@ -106,7 +106,7 @@ function difference(
     const time = unixMsOfValue(value);
     if (time !== undefined) return time;
     const text = `${name} requires '${parameter}' to be a date, but got`;
-    throw mqlError(5166307, `${text} ${typeName(value)}`);
+    throw mqlError(5166307, `${text} ${typeNameOfValue(value)}`);
   }
 }
 
@@ -114,7 +114,7 @@ function difference(
 function firstDayOfWeek(given: ParameterValues<"startOfWeek">, name: string): number | undefined {
   if (!Object.hasOwn(given, "startOfWeek")) return 0;
   const { startOfWeek } = given;
-  return isNullish(startOfWeek) ? undefined : weekdayArgument(startOfWeek, name);
+  return isNullish(startOfWeek) ? undefined : parseWeekdayArgument(startOfWeek, name);
 }
 
 function truncation(
@@ -122,25 +122,25 @@ function truncation(
   { name }: OperatorCall,
 ): MaybeValue {
   if (hasNullishParameter(given, "startOfWeek")) return null;
-  const unit = unitArgument(given.unit, name);
+  const unit = parseUnitArgument(given.unit, name);
   const first = unit === "week" ? firstDayOfWeek(given, name) : 0;
   if (first === undefined) return null;
   const time = unixMsOfValue(given.date);
   if (time === undefined) {
     const text = `${name} requires 'date' to be a date, but got`;
-    throw mqlError(5439012, `${text} ${typeName(given.date)}`);
+    throw mqlError(5439012, `${text} ${typeNameOfValue(given.date)}`);
   }
   const binSize = binSizeOf(given.binSize ?? 1, name);
   const zone = timeZoneParameter(given);
   const start = truncateTime(time, { unit, zone, startOfWeek: first, binSize });
-  return new BsonDate(checkedTime(start));
+  return new BsonDate(requireTimeInRange(start));
 }
 
 function binSizeOf(value: MaybeValue, name: string): number {
   const size = isNumeric(value) ? toExactBigInt(value) : undefined;
   if (size === undefined) {
     const text = `${name} requires 'binSize' to be a 64-bit integer, but got value`;
-    throw mqlError(5439017, `${text} '${showValue(value)}' of type ${typeName(value)}`);
+    throw mqlError(5439017, `${text} '${showValue(value)}' of type ${typeNameOfValue(value)}`);
   }
   if (size > 0n) return Number(size);
   const text = `${name} requires 'binSize' to be greater than 0, but got value`;

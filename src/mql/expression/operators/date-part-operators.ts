@@ -17,15 +17,15 @@ import {
 } from "../../../base/calendar.ts";
 import { localTimeToInstant } from "../../../base/time-zone.ts";
 import { toExactBigInt } from "../../../bson/arithmetic.ts";
-import { BsonDate, isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
+import { BsonDate, isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
-import { checkedTime, dateArgument, zoneArgument } from "../date-arguments.ts";
+import { requireTimeInRange, parseDateArgument, parseZoneArgument } from "../date-arguments.ts";
 import { localTimeFromFields } from "../date-fields.ts";
 import type { DateFields } from "../date-fields.ts";
 import type { Expression } from "../expression.ts";
-import { compositeExpression, namedArgsOperator } from "../operator.ts";
+import { compositeExpression, defineNamedArgsOperator } from "../operator.ts";
 import type { OperatorCall, ParameterValues, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
@@ -76,7 +76,7 @@ export const datePartOperators: OperatorTable = {
   $isoWeekYear: datePart((_, days) => BigInt(isoWeekOf(days).year)),
   $isoWeek: datePart(isoParts.isoWeek),
   $isoDayOfWeek: datePart(isoParts.isoDayOfWeek),
-  $dateToParts: namedArgsOperator(
+  $dateToParts: defineNamedArgsOperator(
     {
       required: ["date"],
       optional: ["timezone", "iso8601"],
@@ -100,8 +100,8 @@ function datePart(partOf: PartOf): Operator {
       const value = date.evaluate(document, variables);
       const zone = timezone?.evaluate(document, variables);
       if (isNullish(value) || (timezone !== undefined && isNullish(zone))) return null;
-      const time = dateArgument(value);
-      const local = timezone === undefined ? time : time + zoneArgument(zone).offsetAt(time);
+      const time = parseDateArgument(value);
+      const local = timezone === undefined ? time : time + parseZoneArgument(zone).offsetAt(time);
       return partOf(local, localTimeToEpochDays(local));
     });
   };
@@ -136,9 +136,9 @@ function toParts(given: ParameterValues<"date" | "timezone" | "iso8601">): Maybe
   if (hasNullishParameter(given)) return null;
   const { date, iso8601 = false } = given;
   if (typeof iso8601 !== "boolean") {
-    throw mqlError(40521, `iso8601 must evaluate to a bool, found ${typeName(iso8601)}`);
+    throw mqlError(40521, `iso8601 must evaluate to a bool, found ${typeNameOfValue(iso8601)}`);
   }
-  const time = dateArgument(date);
+  const time = parseDateArgument(date);
   const local = time + timeZoneParameter(given).offsetAt(time);
   const parts: Readonly<Record<string, PartOf>> = iso8601 ? isoParts : naturalParts;
   const result = new Map<string, BsonValue>();
@@ -155,7 +155,10 @@ type PartName =
 function compileFromParts(): Operator {
   const codes = { notDocument: 40519, unknown: 40518 };
   const optional = [...naturalNames, ...isoNames, ...clockNames, "timezone"] as const;
-  const operator = namedArgsOperator({ required: [], optional, codes, isOld: true }, fromParts);
+  const operator = defineNamedArgsOperator(
+    { required: [], optional, codes, isOld: true },
+    fromParts,
+  );
   return (argument, call) => {
     if (isDocument(argument)) checkMixture(argument);
     return operator(argument, call);
@@ -188,7 +191,7 @@ function fromParts(given: ParameterValues<PartName | "timezone">): MaybeValue {
     if (name !== "timezone") fields[name as PartName] = fieldOf(name as PartName, value);
   }
   return new BsonDate(
-    checkedTime(localTimeToInstant(timeZoneParameter(given), localTimeFromFields(fields))),
+    requireTimeInRange(localTimeToInstant(timeZoneParameter(given), localTimeFromFields(fields))),
   );
 }
 
@@ -200,7 +203,7 @@ const MILLISECONDS_MAX = 2 ** 63 / 1000;
 function fieldOf(name: PartName, value: MaybeValue): number {
   const whole = isNumeric(value) ? toExactBigInt(value) : undefined;
   if (whole === undefined || whole >= 2n ** 63n || whole < -(2n ** 63n)) {
-    const found = `${typeName(value)} with value ${showValue(value)}`;
+    const found = `${typeNameOfValue(value)} with value ${showValue(value)}`;
     throw mqlError(40515, `'${name}' must evaluate to an integer, found ${found}`);
   }
   const number = Number(whole);

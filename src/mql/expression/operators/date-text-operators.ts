@@ -1,11 +1,11 @@
 /** Implements $dateToString and $dateFromString. */
 import { isCronosError } from "../../../base/errors.ts";
-import { BsonDate, typeName } from "../../../bson/types.ts";
+import { BsonDate, typeNameOfValue } from "../../../bson/types.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
-import { checkedTime, dateArgument } from "../date-arguments.ts";
+import { requireTimeInRange, parseDateArgument } from "../date-arguments.ts";
 import { formatTime, isoFormat } from "../date-format.ts";
-import { namedArgsOperator } from "../operator.ts";
+import { defineNamedArgsOperator } from "../operator.ts";
 import type { ParameterValues, OperatorTable } from "../operator.ts";
 import { parseDate } from "../parse-date.ts";
 import { isNullish } from "../scope.ts";
@@ -13,7 +13,7 @@ import type { MaybeValue } from "../scope.ts";
 import { hasNullishParameter, timeZoneParameter } from "./date-operators.ts";
 
 export const dateTextOperators: OperatorTable = {
-  $dateToString: namedArgsOperator(
+  $dateToString: defineNamedArgsOperator(
     {
       required: ["date"],
       optional: ["format", "timezone", "onNull"],
@@ -22,7 +22,7 @@ export const dateTextOperators: OperatorTable = {
     },
     toText,
   ),
-  $dateFromString: namedArgsOperator(
+  $dateFromString: defineNamedArgsOperator(
     {
       required: ["dateString"],
       optional: ["format", "timezone", "onNull", "onError"],
@@ -40,11 +40,11 @@ function toText(given: ParameterValues<"date" | "format" | "timezone" | "onNull"
   const zone = timeZoneParameter(given);
   const format = given.format ?? (zone.isUtc ? isoFormat : isoFormat.slice(0, -1));
   if (typeof format !== "string") throw wrongFormat("$dateToString", 18533, format);
-  return formatTime(dateArgument(date), format, zone);
+  return formatTime(parseDateArgument(date), format, zone);
 }
 
 function wrongFormat(name: string, code: number, format: MaybeValue): Error {
-  const found = `${typeName(format)} with value ${showValue(format)}`;
+  const found = `${typeNameOfValue(format)} with value ${showValue(format)}`;
   return mqlError(code, `${name} requires that 'format' be a string, found: ${found}`);
 }
 
@@ -61,11 +61,11 @@ function fromText(given: ParameterValues<Parameter>): MaybeValue {
   const zone = others.timezone === undefined ? undefined : timeZoneParameter(others);
   try {
     if (typeof dateString !== "string") {
-      const found = `${typeName(dateString)} with value ${showValue(dateString)}`;
+      const found = `${typeNameOfValue(dateString)} with value ${showValue(dateString)}`;
       const text = "$dateFromString requires that 'dateString' be a string, found";
       throw mqlError("ConversionFailure", `${text}: ${found}`);
     }
-    return new BsonDate(checkedTime(parseDate(dateString, { format, zone })));
+    return new BsonDate(requireTimeInRange(parseDate(dateString, { format, zone })));
   } catch (error) {
     const isParsed = isCronosError(error) && mongoCodeOf(error) === mongoCodes.ConversionFailure;
     if (isParsed && Object.hasOwn(given, "onError")) return onError;

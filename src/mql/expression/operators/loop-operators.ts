@@ -1,6 +1,6 @@
 /** $map, $filter and $reduce: expressions that are evaluated for each element of an array. */
 import { countWork } from "../../../base/work-meter.ts";
-import { isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -98,7 +98,7 @@ function elementName(given: ReadonlyMap<string, BsonValue>): string {
   const name = given.get("as");
   if (name === undefined) return "this";
   if (typeof name !== "string") {
-    throw mqlError("TypeMismatch", `'as' must be a string, but is ${typeName(name)}`);
+    throw mqlError("TypeMismatch", `'as' must be a string, but is ${typeNameOfValue(name)}`);
   }
   checkNewVariable(name);
   return name;
@@ -131,7 +131,7 @@ function compileMap(argument: BsonValue, call: OperatorCall): Expression {
 function arrayFor(name: string, value: MaybeValue): BsonArray {
   if (isArray(value)) return value;
   const code = name === "$map" ? 16883 : 28651;
-  throw mqlError(code, `input to ${name} must be an array not ${typeName(value)}`);
+  throw mqlError(code, `input to ${name} must be an array not ${typeNameOfValue(value)}`);
 }
 
 function compileFilter(argument: BsonValue, call: OperatorCall): Expression {

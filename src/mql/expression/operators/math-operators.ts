@@ -12,7 +12,7 @@ import {
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { writeDecimal } from "../../../bson/decimal.ts";
 import type { Decimal, FiniteDecimal } from "../../../bson/decimal.ts";
-import { Decimal128, toBsonDouble, isNumeric, typeName } from "../../../bson/types.ts";
+import { Decimal128, toBsonDouble, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
 import {
@@ -25,11 +25,11 @@ import {
   sqrtOfDecimal,
   convertAngleUnit,
 } from "../decimal-functions.ts";
-import { binaryOperator } from "../operator.ts";
+import { defineBinaryOperator } from "../operator.ts";
 import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
-import { numericOperator } from "./arithmetic-operators.ts";
+import { defineNumericOperator } from "./arithmetic-operators.ts";
 
 export const mathOperators: OperatorTable = {
   $sqrt: unaryMathOperator(Math.sqrt, sqrtOfDecimal, (value, name) => {
@@ -39,8 +39,8 @@ export const mathOperators: OperatorTable = {
   $exp: unaryMathOperator(Math.exp, expOfDecimal),
   $ln: unaryMathOperator(Math.log, logOfDecimal, positive(28766)),
   $log10: unaryMathOperator(Math.log10, (value) => logToBase(value, ten), positive(28761)),
-  $log: binaryOperator(logarithm),
-  $pow: binaryOperator(power),
+  $log: defineBinaryOperator(logarithm),
+  $pow: defineBinaryOperator(power),
   $sin: unaryMathOperator(Math.sin, decimalFunctions.sin, finite),
   $cos: unaryMathOperator(Math.cos, decimalFunctions.cos, finite),
   $tan: unaryMathOperator(Math.tan, decimalFunctions.tan, finite),
@@ -57,7 +57,7 @@ export const mathOperators: OperatorTable = {
     within([1, Number.POSITIVE_INFINITY]),
   ),
   $atanh: unaryMathOperator(Math.atanh, decimalFunctions.atanh, within([-1, 1])),
-  $atan2: binaryOperator(angleOfPoint),
+  $atan2: defineBinaryOperator(angleOfPoint),
   $degreesToRadians: unaryMathOperator(
     (value) => value * (Math.PI / 180),
     (value) => convertAngleUnit(value, true),
@@ -86,7 +86,7 @@ function unaryMathOperator(
   check?: Check,
 ): Operator {
   return (argument, call) => {
-    const operator = numericOperator((value) => {
+    const operator = defineNumericOperator((value) => {
       const plain = toDouble(value);
       check?.(plain, call.name);
       if (!(value instanceof Decimal128)) return toBsonDouble(double(plain));
@@ -151,10 +151,10 @@ function resultOf(value: number, a: BsonNumber, b: BsonNumber): BsonNumber {
 function logarithm(value: MaybeValue, base: MaybeValue, call: OperatorCall): MaybeValue {
   if (isNullish(value) || isNullish(base)) return null;
   if (!isNumeric(value)) {
-    throw mqlError(28756, `$log's argument must be numeric, not ${typeName(value)}`);
+    throw mqlError(28756, `$log's argument must be numeric, not ${typeNameOfValue(value)}`);
   }
   if (!isNumeric(base)) {
-    throw mqlError(28757, `$log's base must be numeric, not ${typeName(base)}`);
+    throw mqlError(28757, `$log's base must be numeric, not ${typeNameOfValue(base)}`);
   }
   const number = toDouble(value);
   const to = toDouble(base);
@@ -171,10 +171,10 @@ function logarithm(value: MaybeValue, base: MaybeValue, call: OperatorCall): May
 function power(base: MaybeValue, exponent: MaybeValue, call: OperatorCall): MaybeValue {
   if (isNullish(base) || isNullish(exponent)) return null;
   if (!isNumeric(base)) {
-    throw mqlError(28762, `$pow's base must be numeric, not ${typeName(base)}`);
+    throw mqlError(28762, `$pow's base must be numeric, not ${typeNameOfValue(base)}`);
   }
   if (!isNumeric(exponent)) {
-    throw mqlError(28763, `$pow's exponent must be numeric, not ${typeName(exponent)}`);
+    throw mqlError(28763, `$pow's exponent must be numeric, not ${typeNameOfValue(exponent)}`);
   }
   const to = toDouble(exponent);
   if (isZero(base) && to < 0) {
@@ -203,7 +203,7 @@ function angleOfPoint(y: MaybeValue, x: MaybeValue, call: OperatorCall): MaybeVa
   if (isNullish(x) || isNullish(y)) return null;
   if (!isNumeric(y) || !isNumeric(x)) {
     const [code, wrong] = isNumeric(y) ? [51045, x] : [51044, y];
-    throw mqlError(code, `$atan2 only supports numeric types, not ${typeName(wrong)}`);
+    throw mqlError(code, `$atan2 only supports numeric types, not ${typeNameOfValue(wrong)}`);
   }
   const decimals = finiteDecimals(y, x, call);
   if (decimals !== undefined) return writeDecimal(arcTangent2(...decimals));

@@ -3,13 +3,13 @@
  * or "$".
  */
 import { countWork } from "../../../base/work-meter.ts";
-import { isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { interruptIfOverBudget, interruptibleLoop } from "../../pauses.ts";
 import type { Expression } from "../expression.ts";
 import { mergeInto } from "../merge-into.ts";
-import { compositeExpression, parseParameters, variadicOperator } from "../operator.ts";
+import { compositeExpression, parseParameters, defineVariadicOperator } from "../operator.ts";
 import type { OperatorCall, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
@@ -27,7 +27,7 @@ export const objectOperators: OperatorTable = {
     const given = parseParameters(argument, call, { required, codes });
     return compileSetField(new Map([...given, ["value", "$$REMOVE"]]), call);
   },
-  $mergeObjects: variadicOperator((values) => {
+  $mergeObjects: defineVariadicOperator((values) => {
     const result = new Map<string, BsonValue>();
     return interruptibleLoop(
       values.length,
@@ -70,7 +70,7 @@ function constantName(
     throw mqlError(codes[1], `${operator} ${text}`);
   }
   const text = `${operator} requires 'field' to evaluate to type String, but got`;
-  throw mqlError(codes[2], `${text} ${typeName(value)}`);
+  throw mqlError(codes[2], `${text} ${typeNameOfValue(value)}`);
 }
 
 /**
@@ -100,7 +100,7 @@ function compileSetField(given: ReadonlyMap<string, BsonValue>, call: OperatorCa
     if (isNullish(source)) return null;
     if (!isDocument(source)) {
       const text = `${call.name} requires 'input' to evaluate to type Object`;
-      throw mqlError(4161105, `${text}, but got ${typeName(source)}`);
+      throw mqlError(4161105, `${text}, but got ${typeNameOfValue(source)}`);
     }
     return withValue(source, name, value.evaluate(document, variables));
   });

@@ -3,13 +3,13 @@
  * $firstN.
  */
 import { countWork } from "../../../base/work-meter.ts";
-import { isArray, typeName } from "../../../bson/types.ts";
+import { isArray, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import {
   interruptibleLoop,
   finishInterruptibly,
-  shouldPause,
+  shouldYieldToEventLoop,
   trackRetainedBytes,
 } from "../../pauses.ts";
 import { showValue } from "../../show-value.ts";
@@ -17,7 +17,7 @@ import { sortedInSteps } from "../../sorted-runs.ts";
 import type { Pausable } from "../../steps.ts";
 import { parseElementCount, elementCountParameters } from "../element-count.ts";
 import type { Expression } from "../expression.ts";
-import { compositeExpression, namedArgsOperator, parseParameters } from "../operator.ts";
+import { compositeExpression, defineNamedArgsOperator, parseParameters } from "../operator.ts";
 import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
@@ -54,7 +54,7 @@ function* firstInOrder(
   const present: BsonValue[] = [];
   for (const value of array) {
     if (!isNullish(value)) present.push(value);
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
   return (yield* sortedInSteps(present, compare)).slice(0, count);
 }
@@ -62,10 +62,10 @@ function* firstInOrder(
 function selectNOperator(
   choose: (array: BsonArray, count: number, call: OperatorCall) => MaybeValue,
 ): Operator {
-  return namedArgsOperator(elementCountParameters, ({ n, input }, call) => {
+  return defineNamedArgsOperator(elementCountParameters, ({ n, input }, call) => {
     const count = parseElementCount(n);
     if (!isArray(input)) {
-      throw mqlError(5788200, `Input must be an array, but found: ${typeName(input)}`);
+      throw mqlError(5788200, `Input must be an array, but found: ${typeNameOfValue(input)}`);
     }
     call.scope.work.count(input.length);
     return choose(input, count, call);
@@ -85,7 +85,7 @@ function compileSortArray(argument: BsonValue, call: OperatorCall): Expression {
     if (isNullish(array)) return null;
     if (!isArray(array)) {
       const text = "The input argument to $sortArray must be an array, but was of type";
-      throw mqlError(2942504, `${text}: ${typeName(array)}`);
+      throw mqlError(2942504, `${text}: ${typeNameOfValue(array)}`);
     }
     scope.work.count(array.length);
     return finishInterruptibly(sortedInSteps(array, compare));
@@ -103,7 +103,7 @@ function compileZip(argument: BsonValue, call: OperatorCall): Expression {
   const defaults = listOf(given.get("defaults") ?? [], "defaults", 34462);
   const isLongest = given.get("useLongestLength") ?? false;
   if (typeof isLongest !== "boolean") {
-    throw mqlError(34463, `useLongestLength must be a bool, found ${typeName(isLongest)}`);
+    throw mqlError(34463, `useLongestLength must be a bool, found ${typeNameOfValue(isLongest)}`);
   }
   if (defaults.length > 0 && !isLongest) {
     throw mqlError(34466, "cannot specify defaults unless useLongestLength is true");
@@ -141,5 +141,5 @@ function compileZip(argument: BsonValue, call: OperatorCall): Expression {
 
 function listOf(value: BsonValue, name: string, code: number): BsonArray {
   if (isArray(value)) return value;
-  throw mqlError(code, `${name} must be an array of expressions, found ${typeName(value)}`);
+  throw mqlError(code, `${name} must be an array of expressions, found ${typeNameOfValue(value)}`);
 }

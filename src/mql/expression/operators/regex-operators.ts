@@ -1,7 +1,7 @@
 /** Implements $regexMatch, $regexFind and $regexFindAll. */
 import { isCronosError } from "../../../base/errors.ts";
 import { countWork } from "../../../base/work-meter.ts";
-import { BsonRegex, typeName } from "../../../bson/types.ts";
+import { BsonRegex, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql-error.ts";
 import { compilePattern } from "../../pattern.ts";
@@ -69,7 +69,7 @@ function regexOperator(
       const pattern = patterns.of(own, options.evaluate(document, variables), call);
       if (!isNullish(text) && typeof text !== "string") {
         const message = `${call.name} needs 'input' to be of type string, found`;
-        throw mqlError(51104, `${message}: ${typeName(text)}`);
+        throw mqlError(51104, `${message}: ${typeNameOfValue(text)}`);
       }
       if (isNullish(text) || pattern === undefined) return without;
       call.scope.work.countCopies(text.length * 16);
@@ -94,7 +94,7 @@ class LastPatternCache {
     const text = regex instanceof BsonRegex ? regex.pattern : regex;
     if (typeof text !== "string") {
       const message = `${call.name} needs 'regex' to be of type string or regex, found`;
-      throw mqlError(51105, `${message}: ${typeName(regex)}`);
+      throw mqlError(51105, `${message}: ${typeNameOfValue(regex)}`);
     }
     if (text.includes("\0")) {
       const message = "regular expression cannot contain an embedded null byte";
@@ -130,7 +130,7 @@ function flagsOf(regex: MaybeValue, options: MaybeValue, { name }: OperatorCall)
   if (isNullish(options)) return own;
   if (typeof options !== "string") {
     const message = `${name} needs 'options' to be of type string, found`;
-    throw mqlError(51106, `${message}: ${typeName(options)}`);
+    throw mqlError(51106, `${message}: ${typeNameOfValue(options)}`);
   }
   if (options.includes("\0")) {
     const message = "regular expression options cannot contain an embedded null byte";

@@ -1,40 +1,40 @@
 /** Implements the operators that treat arrays as sets, ignoring order and duplicates. */
 import { countWork } from "../../../base/work-meter.ts";
-import { isArray, typeName } from "../../../bson/types.ts";
+import { isArray, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { LargeMap } from "../../large-map.ts";
 import { mqlError } from "../../mql-error.ts";
 import {
   interruptibleLoop,
   finishInterruptibly,
-  shouldPause,
+  shouldYieldToEventLoop,
   trackRetainedBytes,
 } from "../../pauses.ts";
 import { groupKeyIfSmall, groupKeyInSteps } from "../../pipeline/group-key.ts";
 import { sortedInSteps } from "../../sorted-runs.ts";
 import type { Pausable } from "../../steps.ts";
-import { binaryOperator, unaryOperator, variadicOperator } from "../operator.ts";
+import { defineBinaryOperator, defineUnaryOperator, defineVariadicOperator } from "../operator.ts";
 import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
 import { isTruthy } from "./condition-operators.ts";
 
 export const setOperators: OperatorTable = {
-  $setEquals: variadicOperator((values, call) =>
+  $setEquals: defineVariadicOperator((values, call) =>
     finishInterruptibly(areEqual(values, counted(values, call))),
   ),
-  $setUnion: variadicOperator((values, call) =>
+  $setUnion: defineVariadicOperator((values, call) =>
     finishInterruptibly(union(values, counted(values, call))),
   ),
-  $setIntersection: variadicOperator((values, call) => {
+  $setIntersection: defineVariadicOperator((values, call) => {
     return finishInterruptibly(intersection(values, counted(values, call)));
   }),
-  $setDifference: binaryOperator((a, b, call) => {
+  $setDifference: defineBinaryOperator((a, b, call) => {
     if (isNullish(a) || isNullish(b)) return null;
     const arrays = bothOf([a, b], "$setDifference", [17048, 17049]);
     return finishInterruptibly(difference(arrays, counted(arrays, call)));
   }),
-  $setIsSubset: binaryOperator((a, b, call) => {
+  $setIsSubset: defineBinaryOperator((a, b, call) => {
     const arrays = bothOf([a, b], "$setIsSubset", [17046, 17042]);
     return finishInterruptibly(isSubset(arrays, counted(arrays, call)));
   }),
@@ -79,7 +79,7 @@ function* setOf(
       trackRetainedBytes(MEMBER_BYTES + key.length);
     }
     countWork(MEMBER_WORK);
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
   return into;
 }
@@ -123,7 +123,7 @@ function* within(members: readonly Member[], set: ValueSet): Pausable<readonly M
   for (const member of members) {
     if (set.get(member.key) !== undefined) found.push(member);
     countWork(MEMBER_WORK);
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
   return found;
 }
@@ -148,7 +148,7 @@ function* sorted(members: readonly Member[]): Pausable<BsonArray> {
 function operandOf(value: MaybeValue, name: string, code: number): BsonArray {
   if (isArray(value)) return value;
   const text = `All operands of ${name} must be arrays. One argument is of type`;
-  throw mqlError(code, `${text}: ${typeName(value)}`);
+  throw mqlError(code, `${text}: ${typeNameOfValue(value)}`);
 }
 
 function bothOf(
@@ -160,7 +160,7 @@ function bothOf(
     if (isArray(value)) return value;
     const which = at === 0 ? "First" : "Second";
     const text = `both operands of ${name} must be arrays. ${which} argument is of type`;
-    throw mqlError(codes[at] as number, `${text}: ${typeName(value)}`);
+    throw mqlError(codes[at] as number, `${text}: ${typeNameOfValue(value)}`);
   });
   return [first as BsonArray, second as BsonArray];
 }
@@ -170,9 +170,9 @@ function bothOf(
  * value is `decisive`.
  */
 function elements(code: number, decisive: boolean): Operator {
-  return unaryOperator((value, { name }) => {
+  return defineUnaryOperator((value, { name }) => {
     if (!isArray(value)) {
-      throw mqlError(code, `${name}'s argument must be an array, but is ${typeName(value)}`);
+      throw mqlError(code, `${name}'s argument must be an array, but is ${typeNameOfValue(value)}`);
     }
     let isDecided = false;
     const visit = (at: number): boolean => (isDecided = isTruthy(value[at]) === decisive);

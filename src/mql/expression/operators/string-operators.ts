@@ -1,44 +1,51 @@
 /** Operators on strings, apart from regular expressions. */
 import { countWork } from "../../../base/work-meter.ts";
-import { isNumeric, typeName } from "../../../bson/types.ts";
+import { isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { compareUtf8 } from "../../../bson/compare.ts";
 import { mqlError } from "../../mql-error.ts";
 import {
   interruptibleLoop,
   finishInterruptibly,
-  shouldPause,
+  shouldYieldToEventLoop,
   trackRetainedBytes,
 } from "../../pauses.ts";
 import { showValue } from "../../show-value.ts";
 import type { Pausable } from "../../steps.ts";
 import { countCodePoints, offsetOfCodePoint } from "../code-points.ts";
-import { binaryOperator, namedArgsOperator, unaryOperator, variadicOperator } from "../operator.ts";
+import {
+  defineBinaryOperator,
+  defineNamedArgsOperator,
+  defineUnaryOperator,
+  defineVariadicOperator,
+} from "../operator.ts";
 import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
 import { coerceToString } from "../text-of-value.ts";
 import { int32Of } from "../integer-argument.ts";
 import { checkElementCount, checkStringLength } from "../expression-limits.ts";
-import { searchBounds } from "./array-operators.ts";
+import { parseIndexOfBounds } from "./array-operators.ts";
 
 export const stringOperators: OperatorTable = {
-  $concat: variadicOperator(concatenated),
-  $toLower: unaryOperator((value, call) =>
+  $concat: defineVariadicOperator(concatenated),
+  $toLower: defineUnaryOperator((value, call) =>
     inCase(countedText(coerceToString(value), call), lowerCase),
   ),
-  $toUpper: unaryOperator((value, call) =>
+  $toUpper: defineUnaryOperator((value, call) =>
     inCase(countedText(coerceToString(value), call), upperCase),
   ),
-  $strcasecmp: binaryOperator((a, b) => compareWithoutCase(coerceToString(a), coerceToString(b))),
+  $strcasecmp: defineBinaryOperator((a, b) =>
+    compareWithoutCase(coerceToString(a), coerceToString(b)),
+  ),
   $strLenBytes: length(34473, (text) => Buffer.byteLength(text)),
   $strLenCP: length(34471, countCodePoints),
-  $substr: variadicOperator(bytesWithin, { min: 3, max: 3 }),
-  $substrBytes: variadicOperator(bytesWithin, { min: 3, max: 3 }),
-  $substrCP: variadicOperator(pointsWithin, { min: 3, max: 3 }),
-  $indexOfBytes: variadicOperator(indexOfBytes, { min: 2, max: 4 }),
-  $indexOfCP: variadicOperator(indexOfPoint, { min: 2, max: 4 }),
-  $split: binaryOperator(split),
+  $substr: defineVariadicOperator(bytesWithin, { min: 3, max: 3 }),
+  $substrBytes: defineVariadicOperator(bytesWithin, { min: 3, max: 3 }),
+  $substrCP: defineVariadicOperator(pointsWithin, { min: 3, max: 3 }),
+  $indexOfBytes: defineVariadicOperator(indexOfBytes, { min: 2, max: 4 }),
+  $indexOfCP: defineVariadicOperator(indexOfPoint, { min: 2, max: 4 }),
+  $split: defineBinaryOperator(split),
   $trim: trimming("both"),
   $ltrim: trimming("start"),
   $rtrim: trimming("end"),
@@ -70,7 +77,7 @@ function concatenated(values: readonly MaybeValue[], { name, scope }: OperatorCa
   for (const value of values) {
     if (isNullish(value)) return null;
     if (typeof value !== "string") {
-      throw mqlError(16702, `$concat only supports strings, not ${typeName(value)}`);
+      throw mqlError(16702, `$concat only supports strings, not ${typeNameOfValue(value)}`);
     }
     text += value;
     checkStringLength(text.length, name);
@@ -118,7 +125,7 @@ function* replacedAll(text: string, find: string, by: string): Pausable<string> 
     if (find !== "") at = text.indexOf(find, from);
     else at = at < text.length ? at + pointLength(text, at) : -1;
     countWork(2 + (by.length >> 5));
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
   }
   return result + parts.join("") + text.slice(from);
 }
@@ -146,9 +153,12 @@ function isAscii(text: string): boolean {
 }
 
 function length(code: number, measure: (text: string) => number): Operator {
-  return unaryOperator((value, call) => {
+  return defineUnaryOperator((value, call) => {
     if (typeof value === "string") return measure(countedText(value, call));
-    throw mqlError(code, `${call.name} requires a string argument, found: ${typeName(value)}`);
+    throw mqlError(
+      code,
+      `${call.name} requires a string argument, found: ${typeNameOfValue(value)}`,
+    );
   });
 }
 
@@ -175,7 +185,7 @@ function bytesWithin([value, start, count]: readonly MaybeValue[], call: Operato
 
 function positionOf(value: MaybeValue, what: string, code: number): number {
   if (isNumeric(value)) return Math.trunc(toDouble(value)) || 0;
-  throw mqlError(code, `${what} must be a numeric type (is BSON type ${typeName(value)})`);
+  throw mqlError(code, `${what} must be a numeric type (is BSON type ${typeNameOfValue(value)})`);
 }
 
 function isInsidePoint(bytes: Buffer, at: number): boolean {
@@ -200,7 +210,7 @@ function pointsWithin(
 
 function pointOf(value: MaybeValue, what: string, code: number): number {
   if (!isNumeric(value)) {
-    throw mqlError(code, `${what} must be a numeric type (is BSON type ${typeName(value)})`);
+    throw mqlError(code, `${what} must be a numeric type (is BSON type ${typeNameOfValue(value)})`);
   }
   const point = int32Of(value);
   if (point !== undefined) return point;
@@ -221,11 +231,11 @@ function searched(
   const { name } = call;
   if (typeof text !== "string") {
     const message = `${name} requires a string as the first argument, found`;
-    throw mqlError(code, `${message}: ${typeName(text)}`);
+    throw mqlError(code, `${message}: ${typeNameOfValue(text)}`);
   }
   if (typeof wanted !== "string") {
     const message = `${name} requires a string as the second argument, found`;
-    throw mqlError(code + 1, `${message}: ${typeName(wanted)}`);
+    throw mqlError(code + 1, `${message}: ${typeNameOfValue(wanted)}`);
   }
   return [countedText(text, call), wanted];
 }
@@ -233,7 +243,7 @@ function searched(
 function indexOfBytes(values: readonly MaybeValue[], call: OperatorCall): MaybeValue {
   const texts = searched(values, call, 40091);
   if (texts === undefined) return null;
-  const [start, end] = searchBounds(values.slice(2), call.name);
+  const [start, end] = parseIndexOfBounds(values.slice(2), call.name);
   const bytes = Buffer.from(texts[0]);
   const within = bytes.subarray(0, Math.min(end, bytes.length));
   return start > within.length ? -1 : within.indexOf(texts[1], start, "utf8");
@@ -243,7 +253,7 @@ function indexOfPoint(values: readonly MaybeValue[], call: OperatorCall): MaybeV
   const texts = searched(values, call, 40093);
   if (texts === undefined) return null;
   const [text, wanted] = texts;
-  const [start, end] = searchBounds(values.slice(2), call.name);
+  const [start, end] = parseIndexOfBounds(values.slice(2), call.name);
   if (start > countCodePoints(text)) return -1;
   const offset = text.indexOf(wanted, offsetOfCodePoint(text, start));
   const point = offset < 0 ? -1 : countCodePoints(text.slice(0, offset));
@@ -254,11 +264,11 @@ function split(text: MaybeValue, separator: MaybeValue, call: OperatorCall): May
   if (isNullish(text) || isNullish(separator)) return null;
   if (typeof text !== "string") {
     const message = "$split requires an expression that evaluates to a string as a first argument";
-    throw mqlError(40085, `${message}, found: ${typeName(text)}`);
+    throw mqlError(40085, `${message}, found: ${typeNameOfValue(text)}`);
   }
   if (typeof separator !== "string") {
     const message = "$split requires an expression that evaluates to a string as a second argument";
-    throw mqlError(40086, `${message}, found: ${typeName(separator)}`);
+    throw mqlError(40086, `${message}, found: ${typeNameOfValue(separator)}`);
   }
   if (separator === "") throw mqlError(40087, "$split requires a non-empty separator");
   if (countedText(text, call).length <= PIECE_LENGTH) {
@@ -284,39 +294,42 @@ const blanks: ReadonlySet<string> = new Set(
 
 function trimming(side: "start" | "end" | "both"): Operator {
   const codes = { notDocument: 50696, unknown: 50694, missing: 50695 };
-  return namedArgsOperator({ required: ["input"], optional: ["chars"], codes }, (given, call) => {
-    const { input, chars } = given;
-    if (isNullish(input)) return null;
-    if (typeof input !== "string") {
-      const found = `got ${showValue(input)} (of type ${typeName(input)}) instead.`;
-      throw mqlError(50699, `${call.name} requires its input to be a string, ${found}`);
-    }
-    const hasChars = Object.hasOwn(given, "chars");
-    if (hasChars && isNullish(chars)) return null;
-    if (hasChars && typeof chars !== "string") {
-      const found = `got ${showValue(chars)} (of type ${typeName(chars)}) instead.`;
-      throw mqlError(50700, `${call.name} requires 'chars' to be a string, ${found}`);
-    }
-    if (typeof chars === "string") countWork(chars.length);
-    const removed = typeof chars === "string" ? new Set(chars) : blanks;
-    let start = 0;
-    let end = countedText(input, call).length;
-    let isAtStart = side !== "end";
-    const visit = (): boolean => {
-      if (start === end) return true;
-      if (isAtStart) {
-        const next = start + pointLength(input, start);
-        if (removed.has(input.slice(start, next))) start = next;
-        else isAtStart = false;
-        return !isAtStart && side === "start";
+  return defineNamedArgsOperator(
+    { required: ["input"], optional: ["chars"], codes },
+    (given, call) => {
+      const { input, chars } = given;
+      if (isNullish(input)) return null;
+      if (typeof input !== "string") {
+        const found = `got ${showValue(input)} (of type ${typeNameOfValue(input)}) instead.`;
+        throw mqlError(50699, `${call.name} requires its input to be a string, ${found}`);
       }
-      const last = end - pointLength(input, end - 2);
-      if (!removed.has(input.slice(last, end))) return true;
-      end = last;
-      return false;
-    };
-    return interruptibleLoop(input.length + 1, visit, () => input.slice(start, end));
-  });
+      const hasChars = Object.hasOwn(given, "chars");
+      if (hasChars && isNullish(chars)) return null;
+      if (hasChars && typeof chars !== "string") {
+        const found = `got ${showValue(chars)} (of type ${typeNameOfValue(chars)}) instead.`;
+        throw mqlError(50700, `${call.name} requires 'chars' to be a string, ${found}`);
+      }
+      if (typeof chars === "string") countWork(chars.length);
+      const removed = typeof chars === "string" ? new Set(chars) : blanks;
+      let start = 0;
+      let end = countedText(input, call).length;
+      let isAtStart = side !== "end";
+      const visit = (): boolean => {
+        if (start === end) return true;
+        if (isAtStart) {
+          const next = start + pointLength(input, start);
+          if (removed.has(input.slice(start, next))) start = next;
+          else isAtStart = false;
+          return !isAtStart && side === "start";
+        }
+        const last = end - pointLength(input, end - 2);
+        if (!removed.has(input.slice(last, end))) return true;
+        end = last;
+        return false;
+      };
+      return interruptibleLoop(input.length + 1, visit, () => input.slice(start, end));
+    },
+  );
 }
 
 function replacing(replace: (text: string, find: string, by: string) => MaybeValue): Operator {
@@ -324,7 +337,7 @@ function replacing(replace: (text: string, find: string, by: string) => MaybeVal
     required: ["input", "find", "replacement"],
     codes: { notDocument: 51751, unknown: 51750, missing: [51749, 51748, 51747] },
   } as const;
-  return namedArgsOperator(parameters, ({ input, find, replacement }, call) => {
+  return defineNamedArgsOperator(parameters, ({ input, find, replacement }, call) => {
     const texts = [
       replaceText(input, "input", 51746),
       replaceText(find, "find", 51745),

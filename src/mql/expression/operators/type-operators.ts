@@ -8,9 +8,9 @@ import {
   bsonTypes,
   isDocument,
   isNumeric,
-  nameOfType,
+  typeNameOfCode,
   Timestamp,
-  typeName,
+  typeNameOfValue,
   bsonTypeByName,
 } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -20,7 +20,7 @@ import { binaryFormats } from "../convert-binary.ts";
 import { convertValue } from "../convert-value.ts";
 import type { ConversionTarget } from "../convert-value.ts";
 import type { Expression } from "../expression.ts";
-import { compositeExpression, parseParameters, unaryOperator } from "../operator.ts";
+import { compositeExpression, parseParameters, defineUnaryOperator } from "../operator.ts";
 import type { OperatorCall, Operator, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { MaybeValue } from "../scope.ts";
@@ -38,35 +38,35 @@ export const typeOperators: OperatorTable = {
   $toObjectId: converting({ type: bsonTypes.objectId }),
   $toString: converting({ type: bsonTypes.string, format: "auto" }),
   $toUUID: converting({ type: bsonTypes.binary, subtype: UUID_SUBTYPE, format: "uuid" }),
-  $type: unaryOperator(typeName),
-  $isNumber: unaryOperator((value) => isNumeric(value)),
-  $binarySize: unaryOperator((value) => {
+  $type: defineUnaryOperator(typeNameOfValue),
+  $isNumber: defineUnaryOperator((value) => isNumeric(value)),
+  $binarySize: defineUnaryOperator((value) => {
     if (isNullish(value)) return null;
     if (typeof value === "string") return Buffer.byteLength(value);
     if (value instanceof Binary) return value.bytes.length;
     const text = "$binarySize requires a string or BinData argument, found";
-    throw mqlError(51276, `${text}: ${typeName(value)}`);
+    throw mqlError(51276, `${text}: ${typeNameOfValue(value)}`);
   }),
-  $bsonSize: unaryOperator((value) => {
+  $bsonSize: defineUnaryOperator((value) => {
     if (isNullish(value)) return null;
     if (isDocument(value)) return encodeDocument(value).length;
-    throw mqlError(31393, `$bsonSize requires a document input, found: ${typeName(value)}`);
+    throw mqlError(31393, `$bsonSize requires a document input, found: ${typeNameOfValue(value)}`);
   }),
   $tsSecond: timestampPartOperator(5687301, ({ seconds }) => seconds),
   $tsIncrement: timestampPartOperator(5687302, ({ increment }) => increment),
 };
 
 function timestampPartOperator(code: number, part: (value: Timestamp) => number): Operator {
-  return unaryOperator((value, { name }) => {
+  return defineUnaryOperator((value, { name }) => {
     if (isNullish(value)) return null;
     if (value instanceof Timestamp) return BigInt(part(value));
     const text = `Argument to ${name} must be a timestamp, but is`;
-    throw mqlError(code, `${text} ${typeName(value)}`);
+    throw mqlError(code, `${text} ${typeNameOfValue(value)}`);
   });
 }
 
 function converting(target: ConversionTarget): Operator {
-  return unaryOperator((value) => (isNullish(value) ? null : convertValue(value, target)));
+  return defineUnaryOperator((value) => (isNullish(value) ? null : convertValue(value, target)));
 }
 
 interface ConvertParts {
@@ -136,7 +136,7 @@ function typeNumber(type: MaybeValue): number {
   }
   if (!isNumeric(type)) {
     const text = "$convert's 'to' argument must be a string or number, but is";
-    throw mqlError("FailedToParse", `${text} ${typeName(type)}`);
+    throw mqlError("FailedToParse", `${text} ${typeNameOfValue(type)}`);
   }
   const whole = toExactBigInt(type);
   if (whole === undefined) {
@@ -144,7 +144,7 @@ function typeNumber(type: MaybeValue): number {
     throw mqlError("FailedToParse", text);
   }
   const number = whole === -1n ? bsonTypes.minKey : Number(whole);
-  if (number === 0 || nameOfType(number) !== "unknown") return number;
+  if (number === 0 || typeNameOfCode(number) !== "unknown") return number;
   const text = "In $convert, numeric value for 'to' does not correspond to a BSON type";
   throw mqlError("FailedToParse", `${text}: ${whole}`);
 }
@@ -161,7 +161,7 @@ function subtypeOf(value: BsonValue): number {
 function formatOf(value: BsonValue): string {
   if (typeof value !== "string") {
     const text = "$convert requires that 'format' be a string, found";
-    throw mqlError(4341114, `${text}: ${typeName(value)}`);
+    throw mqlError(4341114, `${text}: ${typeNameOfValue(value)}`);
   }
   if (binaryFormats.some((format) => format === value)) return value;
   throw mqlError(4341125, `Invalid 'format' argument for $convert: ${value}`);

@@ -13,13 +13,13 @@ import type { DistanceOrigin } from "./near-distance.ts";
  * The version of the mapping from values to cells. Increase it when the mapping changes, so that
  * stored index entries are rebuilt.
  */
-export const CELLS_VERSION = 2;
+export const CELL_MAPPING_VERSION = 2;
 
 /**
  * The maximum number of cells per document. A document with more is indexed under the root cells,
  * which every search reads.
  */
-export const CELLS_MAX = 5_000;
+export const CELLS_PER_DOCUMENT_MAX = 5_000;
 
 export type CellId = bigint;
 
@@ -54,7 +54,7 @@ export interface CellSpace {
  * The target number of cells that cover a query's area. More cells fit the area better, but each is
  * an index range to read.
  */
-export const QUERY_CELLS = 24;
+export const QUERY_CELL_COUNT_TARGET = 24;
 
 /** How much of a cell lies in a region. Reporting "partly" is always safe and only costs time. */
 export type CellOverlap = "none" | "partly" | "wholly";

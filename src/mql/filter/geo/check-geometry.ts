@@ -11,7 +11,7 @@ import { isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { geoFieldOf, geoChildrenOf, showGeoValue } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { operandGeometry, parseGeometry } from "./geometry.ts";
+import { parseQueryGeometry, parseGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
 import { geoError } from "./coordinates.ts";
 import type { Polygon } from "./polygon.ts";
@@ -71,7 +71,7 @@ export function checkQueryGeometries(shapes: readonly BsonDocument[]): void {
     const [argument] = shape.values();
     const value = isDocument(argument) ? argument.get("$geometry") : undefined;
     if (!isDocument(value) || validOperands.has(value)) continue;
-    checkParsed(value, operandGeometry(value), budget);
+    checkParsed(value, parseQueryGeometry(value), budget);
     validOperands.add(value);
   }
 }

@@ -10,8 +10,8 @@ import type { Pausable } from "../../steps.ts";
 import type { ValueTest } from "../value-test.ts";
 import { geoValueAt, showGeoValue } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { runGeoSteps, isSliceOver } from "./geo-work.ts";
-import { operandGeometry, storedGeometry } from "./geometry.ts";
+import { runGeoSteps, countWorkAndCheckYield } from "./geo-work.ts";
+import { parseQueryGeometry, parseStoredGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
 import { isValidLngLat, parseCoordinates, coordinatesOf, geoError } from "./coordinates.ts";
 import type { Coordinates } from "./coordinates.ts";
@@ -31,11 +31,11 @@ interface GeoCondition {
 }
 
 /** Compiles a geo condition. `shape` is the operator with its argument. */
-export function geoTest(shape: BsonDocument): ValueTest {
-  return geoCondition(shape).test;
+export function compileGeoTest(shape: BsonDocument): ValueTest {
+  return parseGeoCondition(shape).test;
 }
 
-export function geoCondition(shape: BsonDocument): GeoCondition {
+export function parseGeoCondition(shape: BsonDocument): GeoCondition {
   const [[operator, argument] = ["", null]] = shape;
   if (!isDocument(argument))
     throw geoError(`${operator} must be an object: ${showGeoValue(argument)}`);
@@ -56,7 +56,7 @@ export function geoCondition(shape: BsonDocument): GeoCondition {
 }
 
 function queryGeometry(value: BsonValue): Geometry {
-  if (isDocument(value)) return operandGeometry(value);
+  if (isDocument(value)) return parseQueryGeometry(value);
   throw geoError(`$geometry must be an object: ${showGeoValue(value)}`);
 }
 
@@ -64,7 +64,7 @@ function queryGeometry(value: BsonValue): Geometry {
  * Turns a generator predicate, which can yield to the event loop, into a `ValueTest`. Only
  * documents and arrays can match.
  */
-export function locationTest(holds: (value: GeoValue) => Pausable<boolean>): ValueTest {
+export function createLocationTest(holds: (value: GeoValue) => Pausable<boolean>): ValueTest {
   return (bytes, type, at) => {
     if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
     return runGeoSteps(holdsAt(holds, () => geoValueAt(bytes, type, at)));
@@ -85,18 +85,18 @@ function* holdsAt(
 type GeometryTest = (geometry: Geometry) => Pausable<boolean>;
 
 function* holdsOnSphere(value: GeoValue, holds: GeometryTest): Pausable<boolean> {
-  const geometry = yield* storedGeometry(value);
+  const geometry = yield* parseStoredGeometry(value);
   return geometry !== undefined && (yield* holds(geometry));
 }
 
 function* holdsOnPlane(value: GeoValue, holds: (place: Coordinates) => boolean): Pausable<boolean> {
-  if (isSliceOver()) yield undefined;
+  if (countWorkAndCheckYield()) yield undefined;
   const place = coordinatesOf(value);
   return place !== undefined && holds(place);
 }
 
 function onSphere(area: QueryArea, holds: GeometryTest): GeoCondition {
-  const test = locationTest((value) => holdsOnSphere(value, holds));
+  const test = createLocationTest((value) => holdsOnSphere(value, holds));
   return { test, area };
 }
 
@@ -105,7 +105,7 @@ function onPlane(
   corners: readonly Coordinates[],
   holds: (place: Coordinates) => boolean,
 ): GeoCondition {
-  const test = locationTest((value) => holdsOnPlane(value, holds));
+  const test = createLocationTest((value) => holdsOnPlane(value, holds));
   const low = corners.reduce((a, b) => ({ x: Math.min(a.x, b.x), y: Math.min(a.y, b.y) }));
   const high = corners.reduce((a, b) => ({ x: Math.max(a.x, b.x), y: Math.max(a.y, b.y) }));
   return { test, area: { kind: "box", low, high } };

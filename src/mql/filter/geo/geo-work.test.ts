@@ -15,7 +15,7 @@ import {
 import { workMeter } from "../../../base/work-meter.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { compileSort } from "../../compile-sort.ts";
-import { ATTEMPT_WORK_MAX, computeWithPauses, withPauses } from "../../pauses.ts";
+import { SYNC_ATTEMPT_WORK_MAX, computeYieldingIfSlow, withYieldingEnabled } from "../../pauses.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import { compileFilter } from "../compile-filter.ts";
 import { ValidationBudget, checkGeometry } from "./check-geometry.ts";
@@ -50,11 +50,11 @@ test("geo conditions pause within large shapes", () => {
   ] as const;
   for (const [at, [condition, a, expected]] of cases.entries()) {
     const { matches } = compileFilter(documentOf({ a: condition }), { now: 0 });
-    const steps = computeWithPauses(matches, encodeObject({ a }));
+    const steps = computeYieldingIfSlow(matches, encodeObject({ a }));
     for (let pauses = 0; ; pauses++) {
       const before = workMeter.done;
-      const { done, value } = withPauses(undefined, () => steps.next());
-      assert.ok(workMeter.done - before < 2 * ATTEMPT_WORK_MAX, `case ${at}`);
+      const { done, value } = withYieldingEnabled(undefined, () => steps.next());
+      assert.ok(workMeter.done - before < 2 * SYNC_ATTEMPT_WORK_MAX, `case ${at}`);
       if (done !== true) continue;
       assert.deepEqual([value, pauses > 3], [expected, true], `case ${at}`);
       break;

@@ -6,11 +6,11 @@
 import { workMeter } from "../../../base/work-meter.ts";
 import { mqlError } from "../../mql-error.ts";
 import {
-  runOrAbandon,
+  runWithinWorkBudget,
   finishInterruptibly,
   withResumeFrame,
   isInterruptible,
-  isResumed,
+  isInResumableCall,
 } from "../../pauses.ts";
 import type { Pausable } from "../../steps.ts";
 
@@ -24,7 +24,7 @@ const UNPAUSED_WORK_MAX = 10_000_000;
 let sliceEnd = 0;
 
 /** Counts work, and returns true if the caller should yield. */
-export function isSliceOver(work = 1): boolean {
+export function countWorkAndCheckYield(work = 1): boolean {
   workMeter.done += work;
   if (workMeter.done < sliceEnd) return false;
   sliceEnd = workMeter.done + SLICE_WORK;
@@ -41,7 +41,7 @@ function* hasVerdict<T>(
   for (const item of items) {
     const verdict = test(item);
     if ((typeof verdict === "boolean" ? verdict : yield* verdict) === wanted) return true;
-    if (isSliceOver()) yield undefined;
+    if (countWorkAndCheckYield()) yield undefined;
   }
   return false;
 }
@@ -61,7 +61,7 @@ export function* everyInSteps<T>(
  * Runs a generator to completion, for callers that cannot yield to the event loop. The work must be
  * linear in the size of the input.
  */
-export function runWithoutPauses<T>(steps: Pausable<T>): T {
+export function runWithoutYielding<T>(steps: Pausable<T>): T {
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
@@ -73,8 +73,8 @@ export function runWithoutPauses<T>(steps: Pausable<T>): T {
  * see pauses.ts.
  */
 export function runGeoSteps<T extends boolean | number | undefined>(steps: Pausable<T>): T {
-  if (isResumed()) return withResumeFrame(() => finishInterruptibly(steps))(undefined) as T;
-  if (isInterruptible()) return runOrAbandon(steps);
+  if (isInResumableCall()) return withResumeFrame(() => finishInterruptibly(steps))(undefined) as T;
+  if (isInterruptible()) return runWithinWorkBudget(steps);
   for (const end = workMeter.done + UNPAUSED_WORK_MAX; workMeter.done <= end;) {
     const step = steps.next();
     if (step.done === true) return step.value;

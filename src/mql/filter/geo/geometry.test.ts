@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { runWithoutPauses } from "./geo-work.ts";
-import { parseGeometry, storedGeometry } from "./geometry.ts";
+import { runWithoutYielding } from "./geo-work.ts";
+import { parseGeometry, parseStoredGeometry } from "./geometry.ts";
 import { legacyCoordinates, coordinatesOf } from "./coordinates.ts";
 
 function valueOf(text: string): BsonValue | undefined {
@@ -52,6 +52,6 @@ test("parseGeometry() parses all GeoJSON types", () => {
 
 test("an invalid stored value has no geometry", () => {
   for (const text of ['{"type": "Polygon", "coordinates": [[[0, 0]]]}', "[181, 0]", "5"]) {
-    assert.equal(runWithoutPauses(storedGeometry(valueOf(text) ?? null)), undefined, text);
+    assert.equal(runWithoutYielding(parseStoredGeometry(valueOf(text) ?? null)), undefined, text);
   }
 });

@@ -6,7 +6,7 @@ import type { BsonDocument } from "../../../bson/types.ts";
 import type { Pausable } from "../../steps.ts";
 import { geoFieldOf, isGeoArray, isGeoDocument, geoChildrenOf, showGeoValue } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { isSliceOver, runWithoutPauses } from "./geo-work.ts";
+import { countWorkAndCheckYield, runWithoutYielding } from "./geo-work.ts";
 import { parseLineString, parseRing } from "./parse-path.ts";
 import type { Polyline } from "./path.ts";
 import { isValidLngLat, legacyCoordinates, parsePoint, geoError } from "./coordinates.ts";
@@ -27,7 +27,7 @@ export interface Geometry {
 }
 
 /** Parses a field of a stored document. Returns undefined if it is not a valid geometry. */
-export function* storedGeometry(value: GeoValue): Pausable<Geometry | undefined> {
+export function* parseStoredGeometry(value: GeoValue): Pausable<Geometry | undefined> {
   if (typeof geoFieldOf(value, "type") === "string") {
     const geometry: Geometry = { points: [], lines: [], polygons: [] };
     try {
@@ -48,14 +48,14 @@ export function* storedGeometry(value: GeoValue): Pausable<Geometry | undefined>
 /** Parses GeoJSON of any type. Throws an mqlError if it is malformed. See also checkGeometry(). */
 export function parseGeometry(value: GeoValue): Geometry {
   const geometry: Geometry = { points: [], lines: [], polygons: [] };
-  runWithoutPauses(addGeometry(geometry, value));
+  runWithoutYielding(addGeometry(geometry, value));
   return geometry;
 }
 
 const operands = new WeakMap<BsonDocument, Geometry>();
 
 /** The geometry of a query, parsed once for its filter, its validation and its plan. */
-export function operandGeometry(value: BsonDocument): Geometry {
+export function parseQueryGeometry(value: BsonDocument): Geometry {
   return getOrCreate(operands, value, () => parseGeometry(value));
 }
 
@@ -90,7 +90,7 @@ function* addGeometry(geometry: Geometry, value: GeoValue): Pausable<void> {
     case "MultiPoint":
       for (const each of geoChildrenOf(parts)) {
         points.push(parsePoint(each));
-        if (isSliceOver(POINT_WORK)) yield undefined;
+        if (countWorkAndCheckYield(POINT_WORK)) yield undefined;
       }
       return;
     case "LineString":
@@ -109,7 +109,7 @@ function* addGeometry(geometry: Geometry, value: GeoValue): Pausable<void> {
       for (const each of geoChildrenOf(parts)) {
         if (!isGeoDocument(each)) throw geoError(`Element is not an object: ${showGeoValue(each)}`);
         yield* addGeometry(geometry, each);
-        if (isSliceOver(POINT_WORK)) yield undefined;
+        if (countWorkAndCheckYield(POINT_WORK)) yield undefined;
       }
       return;
     default:

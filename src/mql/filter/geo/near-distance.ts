@@ -9,9 +9,9 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { showField, showValue } from "../../show-value.ts";
 import type { Pausable } from "../../steps.ts";
 import type { ValueTest } from "../value-test.ts";
-import { locationTest } from "./geo-test.ts";
+import { createLocationTest } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { storedGeometry } from "./geometry.ts";
+import { parseStoredGeometry } from "./geometry.ts";
 import { parseCoordinates, parsePoint, coordinatesOf, geoError } from "./coordinates.ts";
 import type { Coordinates } from "./coordinates.ts";
 import { angleToGeometry } from "./relations.ts";
@@ -53,9 +53,9 @@ export function parseNear(conditions: BsonDocument): NearCondition {
 }
 
 /** Returns a test that matches locations within the distance limits. */
-export function nearTest(conditions: BsonDocument): ValueTest {
+export function compileNearTest(conditions: BsonDocument): ValueTest {
   const near = parseNear(conditions);
-  return locationTest((value) => isWithinLimits(value, near));
+  return createLocationTest((value) => isWithinLimits(value, near));
 }
 
 function* isWithinLimits(
@@ -72,7 +72,7 @@ export function* distanceTo(value: GeoValue, origin: DistanceOrigin): Pausable<n
     const place = coordinatesOf(value);
     return place && Math.hypot(place.x - origin.center.x, place.y - origin.center.y);
   }
-  const geometry = yield* storedGeometry(value);
+  const geometry = yield* parseStoredGeometry(value);
   return geometry && origin.unit * (yield* angleToGeometry(geometry, origin.center));
 }
 

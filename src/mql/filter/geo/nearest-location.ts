@@ -2,8 +2,8 @@
  * Finds the candidate locations at a path of a document, and selects the one nearest to an origin.
  */
 import { bsonTypes } from "../../../bson/types.ts";
-import { fieldsTest } from "../field-test.ts";
-import { pathTest } from "../path-test.ts";
+import { compileFieldsTest } from "../field-test.ts";
+import { compilePathTest } from "../path-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { geoValueAt } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
@@ -20,7 +20,7 @@ export interface NearestLocation {
  * Returns a function that collects the documents and arrays at a path, using the path rules of
  * filters. Any of these values may be a location.
  */
-export function locationFinder(path: string): (document: Buffer) => readonly GeoValue[] {
+export function createLocationFinder(path: string): (document: Buffer) => readonly GeoValue[] {
   let found: GeoValue[] = [];
   // The test always returns false, so that all values are visited.
   const collect: ValueTest = (bytes, type, at) => {
@@ -29,8 +29,8 @@ export function locationFinder(path: string): (document: Buffer) => readonly Geo
     return false;
   };
   const [name = "", ...rest] = path.split(".");
-  const test = pathTest(rest, { test: collect, opensArrays: true, place: { position: -1 } });
-  const visit = fieldsTest([{ name, test }]);
+  const test = compilePathTest(rest, { test: collect, opensArrays: true, place: { position: -1 } });
+  const visit = compileFieldsTest([{ name, test }]);
   return (document) => {
     visit(document, 0);
     const values = found;
@@ -39,11 +39,11 @@ export function locationFinder(path: string): (document: Buffer) => readonly Geo
   };
 }
 
-export function nearestLocationFinder(
+export function createNearestLocationFinder(
   path: string,
   near: NearCondition,
 ): (document: Buffer) => NearestLocation | undefined {
-  const placesOf = locationFinder(path);
+  const placesOf = createLocationFinder(path);
   return (document) => findNearestLocation(placesOf(document), near);
 }
 

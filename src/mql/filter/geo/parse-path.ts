@@ -6,7 +6,7 @@ import type { BsonArray } from "../../../bson/types.ts";
 import type { Pausable } from "../../steps.ts";
 import { EncodedGeoValue, geoValueOf, isGeoArray, showGeoValue } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { isSliceOver } from "./geo-work.ts";
+import { countWorkAndCheckYield } from "./geo-work.ts";
 import { Polyline } from "./path.ts";
 import { parseCoordinates, pointFromCoordinates, geoError } from "./coordinates.ts";
 import type { Coordinates } from "./coordinates.ts";
@@ -123,7 +123,7 @@ function* inBatches(count: number, run: (from: number, to: number) => void): Pau
   for (let from = 0; from < count; from += BATCH) {
     const to = Math.min(from + BATCH, count);
     run(from, to);
-    if (isSliceOver(1.5 * (to - from))) yield undefined;
+    if (countWorkAndCheckYield(1.5 * (to - from))) yield undefined;
   }
 }
 

@@ -4,12 +4,17 @@
  * search reads.
  */
 import { loadS2 } from "../search-packages.ts";
-import { coverRegion, overlapOfDisc, QUERY_CELLS, distanceBoundsOf } from "./cell-space.ts";
+import {
+  coverRegion,
+  overlapOfDisc,
+  QUERY_CELL_COUNT_TARGET,
+  distanceBoundsOf,
+} from "./cell-space.ts";
 import type { CellId, CellSpace, CellOverlap, DistanceBounds } from "./cell-space.ts";
 import type { QueryArea } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { runWithoutPauses } from "./geo-work.ts";
-import { storedGeometry } from "./geometry.ts";
+import { runWithoutYielding } from "./geo-work.ts";
+import { parseStoredGeometry } from "./geometry.ts";
 import type { DistanceOrigin } from "./near-distance.ts";
 import { coordinatesOf } from "./coordinates.ts";
 import type { Coordinates } from "./coordinates.ts";
@@ -54,7 +59,8 @@ export class PlaneCells implements CellSpace {
 
   cellsOf(value: GeoValue): readonly CellId[] {
     const place = coordinatesOf(value);
-    if (place === undefined) return runWithoutPauses(storedGeometry(value)) ? this.roots : [];
+    if (place === undefined)
+      return runWithoutYielding(parseStoredGeometry(value)) ? this.roots : [];
     const i = Math.floor((place.x - this.#min) / this.#step);
     const j = Math.floor((place.y - this.#min) / this.#step);
     if (Math.min(i, j) < 0 || Math.max(i, j) > STEPS) return this.roots;
@@ -68,7 +74,7 @@ export class PlaneCells implements CellSpace {
       if (area.kind === "box") return overlapOfBox(square, area);
       return overlapOfDisc(sphericalDistanceBounds(square, area.center, 1), area.radius);
     };
-    return coverRegion({ bound: this.roots, overlap }, { maxCells: QUERY_CELLS });
+    return coverRegion({ bound: this.roots, overlap }, { maxCells: QUERY_CELL_COUNT_TARGET });
   }
 
   distanceBoundsFrom(origin: DistanceOrigin): (cell: CellId) => DistanceBounds {

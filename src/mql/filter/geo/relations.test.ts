@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../../../bson/extended-json.ts";
-import { runWithoutPauses } from "./geo-work.ts";
+import { runWithoutYielding } from "./geo-work.ts";
 import { parseGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
 import {
@@ -26,12 +26,12 @@ const overlapping = polygon("15,15 30,15 30,30 15,15");
 const ring = polygon("0,0 20,0 20,20 0,20 0,0", "4,4 11,4 11,11 4,11 4,4");
 
 test("isWithinPolygons() requires the whole polygon to be inside the other", () => {
-  assert.ok(runWithoutPauses(isWithinPolygons(small, large.polygons)));
-  assert.ok(runWithoutPauses(isWithinPolygons(large, large.polygons)));
-  assert.ok(!runWithoutPauses(isWithinPolygons(large, small.polygons)));
-  assert.ok(!runWithoutPauses(isWithinPolygons(overlapping, large.polygons)));
-  assert.ok(!runWithoutPauses(isWithinPolygons(small, ring.polygons)));
-  assert.ok(!runWithoutPauses(isWithinPolygons(large, ring.polygons)));
+  assert.ok(runWithoutYielding(isWithinPolygons(small, large.polygons)));
+  assert.ok(runWithoutYielding(isWithinPolygons(large, large.polygons)));
+  assert.ok(!runWithoutYielding(isWithinPolygons(large, small.polygons)));
+  assert.ok(!runWithoutYielding(isWithinPolygons(overlapping, large.polygons)));
+  assert.ok(!runWithoutYielding(isWithinPolygons(small, ring.polygons)));
+  assert.ok(!runWithoutYielding(isWithinPolygons(large, ring.polygons)));
 });
 
 test("geometriesIntersect() finds polygons that have a point in common", () => {
@@ -40,18 +40,18 @@ test("geometriesIntersect() finds polygons that have a point in common", () => {
     [overlapping, true],
     [beside, false],
   ] as const) {
-    assert.equal(runWithoutPauses(geometriesIntersect(large, other)), isTouched);
-    assert.equal(runWithoutPauses(geometriesIntersect(other, large)), isTouched);
+    assert.equal(runWithoutYielding(geometriesIntersect(large, other)), isTouched);
+    assert.equal(runWithoutYielding(geometriesIntersect(other, large)), isTouched);
   }
-  assert.ok(!runWithoutPauses(geometriesIntersect(small, ring)));
+  assert.ok(!runWithoutYielding(geometriesIntersect(small, ring)));
 });
 
 test("angles are to the nearest point, and to the farthest one for isWithinAngle()", () => {
   const degree = Math.PI / 180;
-  assert.equal(runWithoutPauses(angleToGeometry(small, pointFromLngLat(7, 7))), 0);
+  assert.equal(runWithoutYielding(angleToGeometry(small, pointFromLngLat(7, 7))), 0);
   assert.ok(
-    Math.abs(runWithoutPauses(angleToGeometry(small, pointFromLngLat(5, 3))) - 2 * degree) < 1e-3,
+    Math.abs(runWithoutYielding(angleToGeometry(small, pointFromLngLat(5, 3))) - 2 * degree) < 1e-3,
   );
-  assert.ok(runWithoutPauses(isWithinAngle(small, pointFromLngLat(7.5, 7.5), 4 * degree)));
-  assert.ok(!runWithoutPauses(isWithinAngle(small, pointFromLngLat(7.5, 7.5), 3 * degree)));
+  assert.ok(runWithoutYielding(isWithinAngle(small, pointFromLngLat(7.5, 7.5), 4 * degree)));
+  assert.ok(!runWithoutYielding(isWithinAngle(small, pointFromLngLat(7.5, 7.5), 3 * degree)));
 });

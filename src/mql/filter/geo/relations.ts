@@ -3,7 +3,7 @@ import { getOrCreate } from "../../../base/maps.ts";
 import { countWork } from "../../../base/work-meter.ts";
 import type { Pausable } from "../../steps.ts";
 import { searchRegionAround } from "./box-tree.ts";
-import { everyInSteps, isSliceOver, someInSteps } from "./geo-work.ts";
+import { everyInSteps, countWorkAndCheckYield, someInSteps } from "./geo-work.ts";
 import type { Geometry } from "./geometry.ts";
 import { searchRegionAlong } from "./path.ts";
 import type { Polyline } from "./path.ts";
@@ -88,7 +88,7 @@ export function* isWithinAngle(
   const isNear = (point: Point3) => angleBetween(point, center) <= radius;
   for (const point of points) {
     if (!isNear(point)) return false;
-    if (isSliceOver()) yield undefined;
+    if (countWorkAndCheckYield()) yield undefined;
   }
   for (const line of lines) if (!(yield* everyInSteps(line.points(), isNear))) return false;
   for (const { shell } of polygons)
@@ -100,7 +100,7 @@ export function* isWithinAngle(
 export function* geometriesIntersect(geometry: Geometry, query: Geometry): Pausable<boolean> {
   if ((yield* hasPointOf(query, geometry)) || (yield* hasPointOf(geometry, query))) return true;
   for (const path of polylinesOf(geometry)) {
-    if (isSliceOver()) yield undefined;
+    if (countWorkAndCheckYield()) yield undefined;
     const others = pathSetOf(query);
     if (!others.some({ box: path.box, normal: undefined }, () => true)) continue;
     const isTouched = yield* someInSteps(path.arcs(), (arc) => {
@@ -155,17 +155,17 @@ function isOnPointOrLine(point: Point3, geometry: Geometry): boolean {
 export function* angleToGeometry(geometry: Geometry, center: Point3): Pausable<number> {
   for (const polygon of geometry.polygons) {
     if (polygon.contains(center)) return 0;
-    if (isSliceOver()) yield undefined;
+    if (countWorkAndCheckYield()) yield undefined;
   }
   let nearest = Number.POSITIVE_INFINITY;
   for (const point of geometry.points) {
     nearest = Math.min(nearest, angleBetween(point, center));
-    if (isSliceOver()) yield undefined;
+    if (countWorkAndCheckYield()) yield undefined;
   }
   for (const path of polylinesOf(geometry)) {
     for (let at = 0; at < path.size - 1; at++) {
       nearest = Math.min(nearest, angleToArc(center, path.arc(at)));
-      if (isSliceOver(3)) yield undefined;
+      if (countWorkAndCheckYield(3)) yield undefined;
     }
   }
   return nearest;

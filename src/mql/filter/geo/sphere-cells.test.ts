@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson, documentOf } from "../../../../test/support/documents-fixture.ts";
 import { loadS2 } from "../search-packages.ts";
-import { geoCondition } from "./geo-test.ts";
+import { parseGeoCondition } from "./geo-test.ts";
 import { SphereCells } from "./sphere-cells.ts";
 
 const space = new SphereCells();
 
 function areCovered(geometry: object, pairs: readonly (readonly number[])[]): readonly boolean[] {
-  const { area } = geoCondition(documentOf({ $geoIntersects: { $geometry: geometry } }));
+  const { area } = parseGeoCondition(documentOf({ $geoIntersects: { $geometry: geometry } }));
   const cells = space.covering(area) ?? [];
   return pairs.map((pair) => {
     const [leaf = 0n] = space.cellsOf(bson(pair));

@@ -3,10 +3,10 @@ import type { s2 } from "s2js";
 import { countWork } from "../../../base/work-meter.ts";
 import { loadS2 } from "../search-packages.ts";
 import {
-  CELLS_MAX,
+  CELLS_PER_DOCUMENT_MAX,
   coverRegion,
   overlapOfDisc,
-  QUERY_CELLS,
+  QUERY_CELL_COUNT_TARGET,
   distanceBoundsOf,
 } from "./cell-space.ts";
 import type {
@@ -18,8 +18,8 @@ import type {
 } from "./cell-space.ts";
 import type { QueryArea } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { runWithoutPauses } from "./geo-work.ts";
-import { storedGeometry } from "./geometry.ts";
+import { runWithoutYielding } from "./geo-work.ts";
+import { parseStoredGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
 import type { DistanceOrigin } from "./near-distance.ts";
 import type { Polyline } from "./path.ts";
@@ -70,10 +70,10 @@ export class SphereCells implements CellSpace {
   }
 
   cellsOf(value: GeoValue): readonly CellId[] {
-    const geometry = runWithoutPauses(storedGeometry(value));
+    const geometry = runWithoutYielding(parseStoredGeometry(value));
     if (geometry === undefined) return [];
     const { points, lines, polygons } = geometry;
-    if (points.length > CELLS_MAX) return this.roots;
+    if (points.length > CELLS_PER_DOCUMENT_MAX) return this.roots;
     const leaves = points.map((point) => loadS2().cellid.fromPoint(s2Point(point)));
     if (lines.length + polygons.length === 0) return leaves;
     const shapes: readonly Geometry[] =
@@ -95,7 +95,9 @@ export class SphereCells implements CellSpace {
   covering(area: QueryArea): readonly CellId[] | undefined {
     if (area.kind === "box") return undefined;
     const region = area.kind === "cap" ? capRegion(area) : regionOf(area.geometry);
-    return region === undefined ? this.roots : coverRegion(region, { maxCells: QUERY_CELLS });
+    return region === undefined
+      ? this.roots
+      : coverRegion(region, { maxCells: QUERY_CELL_COUNT_TARGET });
   }
 
   distanceBoundsFrom(origin: DistanceOrigin): ((cell: CellId) => DistanceBounds) | undefined {

@@ -8,8 +8,8 @@ import {
   documentOf,
   isArray,
   isDocument,
-  nameOfType,
-  typeName,
+  typeNameOfCode,
+  typeNameOfValue,
   bsonTypeOf,
 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -236,11 +236,11 @@ function valueClause(
 }
 
 function typesOf(values: readonly BsonValue[]): Readonly<Record<string, BsonValue | undefined>> {
-  const names = [...new Set(values.map(typeName))].sort();
+  const names = [...new Set(values.map(typeNameOfValue))].sort();
   return names.length > 1 ? { consideredTypes: names } : { consideredType: names[0] };
 }
 
 function expected(types: readonly number[]): Readonly<Record<string, BsonValue | undefined>> {
-  const names = types.map(nameOfType);
+  const names = types.map(typeNameOfCode);
   return names.length > 1 ? { expectedTypes: names } : { expectedType: names[0] };
 }

@@ -5,11 +5,11 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import { ElementCursor, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
-import { bsonTypes, documentOf, isArray, isDocument, nameOfType } from "../../../bson/types.ts";
-import type { BsonDocument, BsonValue, NamedValues } from "../../../bson/types.ts";
+import { bsonTypes, documentOf, isArray, isDocument, typeNameOfCode } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue, BsonFieldValues } from "../../../bson/types.ts";
 import { canonicalKey } from "../schema/canonical.ts";
 import { documentOrEmpty, propertyNameMatcher } from "../schema/nested-keywords.ts";
-import { keywordTest, schemaTest } from "../schema/schema-test.ts";
+import { compileKeywordTest, compileSchemaTest } from "../schema/schema-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { matchAlways } from "../value-test.ts";
 
@@ -41,7 +41,7 @@ export function schemaFailureReasons(
 }
 
 /** Returns the title and description of a schema. */
-export function schemaAnnotations(schema: BsonDocument): NamedValues {
+export function schemaAnnotations(schema: BsonDocument): BsonFieldValues {
   return { title: schema.get("title"), description: schema.get("description") };
 }
 
@@ -53,18 +53,18 @@ const schemaTests = new WeakMap<BsonDocument, ValueTest>();
 const keywordTests = new WeakMap<BsonDocument, Map<string, ValueTest>>();
 
 function isValid(schema: BsonDocument, { bytes, type, at }: RawValue): boolean {
-  const test = getOrCreate(schemaTests, schema, () => schemaTest(schema));
+  const test = getOrCreate(schemaTests, schema, () => compileSchemaTest(schema));
   return test(bytes, type, at);
 }
 
 function isSatisfied(schema: BsonDocument, name: string, { bytes, type, at }: RawValue): boolean {
   if (!schema.has(name)) return true;
   const tests = getOrCreate(keywordTests, schema, () => new Map());
-  const test = getOrCreate(tests, name, () => keywordTest(schema, name) ?? matchAlways);
+  const test = getOrCreate(tests, name, () => compileKeywordTest(schema, name) ?? matchAlways);
   return test(bytes, type, at);
 }
 
-type Describe = (failure: Failure) => NamedValues;
+type Describe = (failure: Failure) => BsonFieldValues;
 
 function specified({ name, wanted }: Failure): BsonDocument {
   return new Map([[name, wanted]]);
@@ -198,7 +198,7 @@ const dependencies: Describe = ({ wanted, value }) => {
 };
 
 /** Describes the first array item that does not satisfy the schema. */
-function badItem(reason: string, schema: BsonDocument, parts: readonly Part[]): NamedValues {
+function badItem(reason: string, schema: BsonDocument, parts: readonly Part[]): BsonFieldValues {
   const itemIndex = parts.findIndex((part) => !isValid(schema, part));
   const details = schemaFailureReasons(schema, parts[itemIndex] as Part);
   return { ...schemaAnnotations(schema), reason, itemIndex, details };
@@ -272,7 +272,7 @@ const oneOf: Describe = (failure) => {
 };
 
 const type = plain("type did not match", ({ value }) => {
-  return { consideredType: nameOfType(value.type) };
+  return { consideredType: typeNameOfCode(value.type) };
 });
 const length = plain("specified string length was not satisfied");
 

@@ -1,5 +1,5 @@
 /** Types and argument parsers that the $jsonSchema keywords share. */
-import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
+import { isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { MongoCodeName } from "../../mql-error.ts";
@@ -35,7 +35,7 @@ export function keywordError(
 export function parseKeywordArray(keyword: SchemaKeyword): BsonArray {
   const { value } = keyword;
   if (isArray(value)) return value;
-  const found = `must be an array, but found an element of type ${typeName(value)}`;
+  const found = `must be an array, but found an element of type ${typeNameOfValue(value)}`;
   throw keywordError(keyword, found, "TypeMismatch");
 }
 
@@ -48,7 +48,7 @@ export function parseKeywordDocument(keyword: SchemaKeyword): BsonDocument {
 export function parseKeywordNames(keyword: SchemaKeyword): readonly string[] {
   const names = parseKeywordArray(keyword).map((each) => {
     if (typeof each === "string") return each;
-    const found = `but found an element of type: ${typeName(each)}`;
+    const found = `but found an element of type: ${typeNameOfValue(each)}`;
     throw keywordError(keyword, `must be an array of strings, ${found}`, "TypeMismatch");
   });
   if (names.length === 0) throw keywordError(keyword, "cannot be an empty array");

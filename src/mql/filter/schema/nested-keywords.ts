@@ -1,6 +1,6 @@
 /** Implements the $jsonSchema keywords for the fields of objects and the elements of arrays. */
 import { ElementCursor } from "../../../bson/read.ts";
-import { BsonRegex, bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { BsonRegex, bsonTypes, isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compilePattern } from "../../pattern.ts";
 import { matchAlways, matchNever } from "../value-test.ts";
@@ -147,7 +147,7 @@ function dependency(
   if (value.length === 0) throw schemaError(`property '${name}' ${where} cannot be an empty array`);
   const names = value.map((each) => {
     if (typeof each === "string") return each;
-    const found = `but found element of type: ${typeName(each)}`;
+    const found = `but found element of type: ${typeNameOfValue(each)}`;
     throw schemaError(
       `array '${name}' ${where} can only contain strings, ${found}`,
       "TypeMismatch",
@@ -182,13 +182,13 @@ function items(keyword: SchemaKeyword): ValueTest {
     return forEach(bsonTypes.array, ({ bytes, type, at }) => test(bytes, type, at));
   }
   if (!isArray(value)) {
-    const text = `must be an array or an object, not ${typeName(value)}`;
+    const text = `must be an array or an object, not ${typeNameOfValue(value)}`;
     throw keywordError(keyword, text, "TypeMismatch");
   }
   const tests = value.map((each) => {
     if (isDocument(each)) return compile(each);
     const text = "requires that each element of the array is an object, but found a";
-    throw keywordError(keyword, `${text} ${typeName(each)}`, "TypeMismatch");
+    throw keywordError(keyword, `${text} ${typeNameOfValue(each)}`, "TypeMismatch");
   });
   return forEach(bsonTypes.array, ({ bytes, type, at }, place) => {
     return tests[place]?.(bytes, type, at) ?? true;
@@ -197,7 +197,7 @@ function items(keyword: SchemaKeyword): ValueTest {
 
 /** Tests the elements beyond the positions for which `items` lists schemas. */
 function additionalItems(keyword: SchemaKeyword): ValueTest | undefined {
-  const found = typeName(keyword.value);
+  const found = typeNameOfValue(keyword.value);
   const text = `must be either an object or a boolean, but got a ${found}`;
   const test = booleanOrSchema(keyword, text);
   const known = keyword.schema.get("items");

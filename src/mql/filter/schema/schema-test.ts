@@ -24,20 +24,20 @@ const unsupported: ReadonlySet<string> = new Set(
 );
 
 /** Throws an mqlError for a schema that is not valid. */
-export function schemaTest(schema: BsonDocument): ValueTest {
+export function compileSchemaTest(schema: BsonDocument): ValueTest {
   if (schema.has("type") && schema.has("bsonType")) {
     throw schemaError("Cannot specify both $jsonSchema keywords 'type' and 'bsonType'");
   }
   const tests: ValueTest[] = [];
   for (const name of schema.keys()) {
-    const test = keywordTest(schema, name);
+    const test = compileKeywordTest(schema, name);
     if (test !== undefined) tests.push(test);
   }
   return allOf(tests);
 }
 
 /** Compiles one keyword of a schema. Returns undefined if the keyword does not constrain values. */
-export function keywordTest(schema: BsonDocument, name: string): ValueTest | undefined {
+export function compileKeywordTest(schema: BsonDocument, name: string): ValueTest | undefined {
   const compileKeyword = keywords.get(name);
   if (compileKeyword === undefined) {
     const isKnown = unsupported.has(name);
@@ -45,5 +45,5 @@ export function keywordTest(schema: BsonDocument, name: string): ValueTest | und
     throw schemaError(isKnown ? text : `Unknown $jsonSchema keyword: ${name}`);
   }
   const value = schema.get(name) as BsonValue;
-  return compileKeyword({ name, value, schema, compile: schemaTest });
+  return compileKeyword({ name, value, schema, compile: compileSchemaTest });
 }

@@ -8,13 +8,13 @@ import {
   isArray,
   isDocument,
   isNumeric,
-  typeName,
+  typeNameOfValue,
   bsonTypeByName,
 } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { compareTest } from "../compare-test.ts";
-import { typeTest } from "../property-tests.ts";
-import { regexTest } from "../regex-test.ts";
+import { compileComparisonTest } from "../compare-test.ts";
+import { compileTypeTest } from "../property-tests.ts";
+import { compileRegexTest } from "../regex-test.ts";
 import { allOf, anyOf, textAt, valueAt } from "../value-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { canonicalKey } from "./canonical.ts";
@@ -63,7 +63,7 @@ function types(find: (name: string) => readonly number[] | undefined): KeywordCo
     });
     if (names.length === 0) throw keywordError(keyword, "must name at least one type");
     if (new Set(names).size < names.length) throw keywordError(keyword, "has duplicate values");
-    return typeTest(new Set(found.flat()));
+    return compileTypeTest(new Set(found.flat()));
   };
 }
 
@@ -74,7 +74,7 @@ function limit(operator: "lt" | "gt", exclusive: string): KeywordCompiler {
     const isExclusive = schema.get(exclusive) === true;
     return restrictToTypes(
       numberTypes,
-      compareTest({ operator: isExclusive ? operator : `${operator}e`, value }),
+      compileComparisonTest({ operator: isExclusive ? operator : `${operator}e`, value }),
     );
   };
 }
@@ -118,7 +118,7 @@ function lengthLimit(holds: (length: number, limit: number) => boolean): Keyword
 function pattern(keyword: SchemaKeyword): ValueTest {
   const { value } = keyword;
   if (typeof value !== "string") throw keywordError(keyword, "must be a string", "TypeMismatch");
-  return restrictToTypes([bsonTypes.string], regexTest(new BsonRegex(value, "")));
+  return restrictToTypes([bsonTypes.string], compileRegexTest(new BsonRegex(value, "")));
 }
 
 function enumeration(keyword: SchemaKeyword): ValueTest {
@@ -138,7 +138,7 @@ function combined(join: (tests: readonly ValueTest[]) => ValueTest): KeywordComp
     if (value.length === 0) throw keywordError(keyword, "must be a non-empty array", "BadValue");
     const tests = value.map((each) => {
       if (isDocument(each)) return compile(each);
-      const found = `but found an element of type ${typeName(each)}`;
+      const found = `but found an element of type ${typeNameOfValue(each)}`;
       throw keywordError(keyword, `must be an array of objects, ${found}`, "TypeMismatch");
     });
     return join(tests);
@@ -152,7 +152,7 @@ function oneOf(tests: readonly ValueTest[]): ValueTest {
 function not(keyword: SchemaKeyword): ValueTest {
   const { value } = keyword;
   if (!isDocument(value)) {
-    const found = `must be an object, but found an element of type ${typeName(value)}`;
+    const found = `must be an object, but found an element of type ${typeNameOfValue(value)}`;
     throw keywordError(keyword, found, "TypeMismatch");
   }
   const test = keyword.compile(value);

@@ -1,6 +1,6 @@
 /**
  * The words that text indexes leave out, as MongoDB does. Stored entries depend on these lists: see
- * `WORDS_VERSION`.
+ * `TERM_EXTRACTION_VERSION`.
  */
 export const stopWords: Readonly<Record<string, string>> = {
   danish: `

@@ -6,7 +6,7 @@
  *
  * times the weight of the field, plus 10% if the field consists of only that word.
  */
-import { typeName } from "../../../bson/types.ts";
+import { typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { MongoCodeName } from "../../mql-error.ts";
@@ -66,7 +66,7 @@ function parseSearch(search: BsonDocument): ParsedSearch {
   for (const [name, value] of search) {
     const type = argumentTypes[name];
     if (type === undefined) throw refuse("extra fields in $text");
-    const found = typeName(value);
+    const found = typeNameOfValue(value);
     if (found === type) continue;
     throw refuse(`"${name}" had the wrong type. Expected ${type}, found ${found}`, "TypeMismatch");
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { indexSensitivity, TermExtractor } from "./words.ts";
 
-// Stored entries depend on these terms: if one changes, increase WORDS_VERSION.
+// Stored entries depend on these terms: if one changes, increase TERM_EXTRACTION_VERSION.
 const cases: readonly (readonly [language: string, text: string, terms: string])[] = [
   ["english", "The dog's generously flies, dying communities", "dog generous fli die communiti"],
   ["en", "cafés a_b 3.14 $5 €5 b@c.d 中文，字", "cafe a_b 3 14 5 €5 b c d 中文 字"],

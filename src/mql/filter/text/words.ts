@@ -11,7 +11,7 @@ import { stopWords } from "./stop-words.ts";
  * The version of the term extraction. Increase it when the terms of any text change, so that stored
  * index entries are rebuilt.
  */
-export const WORDS_VERSION = 1;
+export const TERM_EXTRACTION_VERSION = 1;
 
 export interface TextSensitivity {
   readonly isCaseSensitive: boolean;

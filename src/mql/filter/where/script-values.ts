@@ -7,7 +7,7 @@ import {
   isDocument,
   isNumeric,
   ObjectId,
-  typeName,
+  typeNameOfValue,
 } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { checkStringLength } from "../../expression/expression-limits.ts";
@@ -40,7 +40,7 @@ function textOf(value: ScriptValue): string {
   const given = plain(value);
   if (given instanceof ObjectId) return `ObjectId("${given.hex}")`;
   if (typeof given !== "object" || given === null) return String(given);
-  throw scriptError(`TypeError: a value of type ${typeName(given)} has no text in $where`);
+  throw scriptError(`TypeError: a value of type ${typeNameOfValue(given)} has no text in $where`);
 }
 
 /** Implements the === operator. */
@@ -141,6 +141,6 @@ export function callMethod(target: ScriptValue, name: string, argument: ScriptVa
     method = () => isMatch(target, textOf(argument));
   }
   if (method !== undefined) return method();
-  const type = target === undefined ? "undefined" : typeName(target);
+  const type = target === undefined ? "undefined" : typeNameOfValue(target);
   throw scriptError(`TypeError: $where knows no method ${name}() of values of type ${type}`);
 }

@@ -1,5 +1,5 @@
 /** Implements $addFields and $set, which add or replace fields and keep all other fields. */
-import { isDocument, typeName } from "../../../bson/types.ts";
+import { isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -27,7 +27,7 @@ export function compileSet(argument: BsonValue, context: StageContext): Stage {
 
 function additionStage(stage: string, argument: BsonValue, context: StageContext): Stage {
   if (!isDocument(argument)) {
-    const found = typeName(argument);
+    const found = typeNameOfValue(argument);
     throw mqlError(40272, `${stage} specification stage must be an object, got ${found}`);
   }
   const node = withStageErrorPrefix(stage, () => additions(argument, context));

@@ -5,7 +5,7 @@
 import { toDouble } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { compareValues } from "../../../bson/compare.ts";
-import { isDocument, isInt32, isNumeric, typeName } from "../../../bson/types.ts";
+import { isDocument, isInt32, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
@@ -48,7 +48,7 @@ export function compileBucketAuto(argument: BsonValue, context: StageContext): S
 function ruleOf(argument: BsonValue, context: StageContext): BucketRule {
   if (!isDocument(argument)) {
     const text = "The argument to $bucketAuto must be an object, but found type";
-    throw mqlError(40240, `${text}: ${typeName(argument)}.`);
+    throw mqlError(40240, `${text}: ${typeNameOfValue(argument)}.`);
   }
   for (const name of argument.keys()) {
     if (!["groupBy", "buckets", "output", "granularity"].includes(name)) {
@@ -77,7 +77,7 @@ function ruleOf(argument: BsonValue, context: StageContext): BucketRule {
 function countOf(buckets: BsonValue): number {
   if (!isNumeric(buckets)) {
     const text = "The $bucketAuto 'buckets' field must be a numeric value, but found type";
-    throw mqlError(40241, `${text}: ${typeName(buckets)}.`);
+    throw mqlError(40241, `${text}: ${typeNameOfValue(buckets)}.`);
   }
   const count = toDouble(buckets) + 0;
   if (!isInt32(count)) {
@@ -93,7 +93,7 @@ function granularityOf(name: BsonValue | undefined): Granularity | undefined {
   if (name === undefined) return undefined;
   if (typeof name !== "string") {
     const text = "The $bucketAuto 'granularity' field must be a string, but found type";
-    throw mqlError(40261, `${text}: ${typeName(name)}.`);
+    throw mqlError(40261, `${text}: ${typeNameOfValue(name)}.`);
   }
   const granularity = granularityNamed(name);
   if (granularity === undefined) throw mqlError(40257, `Unknown rounding granularity '${name}'`);
@@ -134,7 +134,7 @@ function* bucketed(
 function checkNumber(value: BsonValue): void {
   const text = "$bucketAuto can specify a 'granularity' with numeric boundaries only, but found a";
   if (!isNumeric(value)) {
-    throw mqlError(40258, `${text} value with type: ${typeName(value)}`);
+    throw mqlError(40258, `${text} value with type: ${typeNameOfValue(value)}`);
   }
   const number = toDouble(value);
   if (Number.isNaN(number)) throw mqlError(40259, `${text} NaN`);

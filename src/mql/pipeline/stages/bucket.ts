@@ -4,8 +4,8 @@
  */
 import { partitionPoint } from "../../../base/partition-point.ts";
 import { compareValues } from "../../../bson/compare.ts";
-import { classOfType } from "../../../bson/ordered-key.ts";
-import { isArray, isDocument, typeName, bsonTypeOf } from "../../../bson/types.ts";
+import { typeClassOf } from "../../../bson/ordered-key.ts";
+import { isArray, isDocument, typeNameOfValue, bsonTypeOf } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
@@ -13,7 +13,7 @@ import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { variablesOf } from "../stage.ts";
-import { compileGroup, groupStage } from "./group.ts";
+import { compileGroup, createGroupStage } from "./group.ts";
 import { compileSortStage } from "./sort.ts";
 
 const oneEach: BsonDocument = new Map([["$sum", 1]]);
@@ -42,7 +42,7 @@ export function compileSortByCount(argument: BsonValue, context: StageContext): 
 
 export function compileBucket(argument: BsonValue, context: StageContext): Stage {
   if (!isDocument(argument)) {
-    const found = typeName(argument);
+    const found = typeNameOfValue(argument);
     throw mqlError(40201, `Argument to $bucket stage must be an object, but found type: ${found}.`);
   }
   for (const name of argument.keys()) {
@@ -60,7 +60,7 @@ export function compileBucket(argument: BsonValue, context: StageContext): Stage
   const other = defaultOf(argument.get("default"), boundaries, context);
   const id = rangeOf(compileExpression(groupBy, context), { boundaries, other }, context);
   const output = parseBucketOutput(argument.get("output"), 40196, "$bucket");
-  return sorted(groupStage({ id }, output, context), new Map([["_id", 1]]), context);
+  return sorted(createGroupStage({ id }, output, context), new Map([["_id", 1]]), context);
 }
 
 function sorted(groups: Stage, order: BsonDocument, context: StageContext): Stage {
@@ -88,7 +88,7 @@ export function parseBucketOutput(
   if (output === undefined) return new Map([["count", oneEach]]);
   if (isDocument(output)) return output;
   const text = `The ${stage} 'output' field must be an object`;
-  throw mqlError(code, `${text}, but found type: ${typeName(output)}.`);
+  throw mqlError(code, `${text}, but found type: ${typeNameOfValue(output)}.`);
 }
 
 function constantOf(value: BsonValue, context: StageContext): BsonValue | undefined {
@@ -99,7 +99,7 @@ function constantOf(value: BsonValue, context: StageContext): BsonValue | undefi
 function boundariesOf(given: BsonValue, context: StageContext): BsonArray {
   if (!isArray(given)) {
     const text = "The $bucket 'boundaries' field must be an array";
-    throw mqlError(40200, `${text}, but found type: ${typeName(given)}.`);
+    throw mqlError(40200, `${text}, but found type: ${typeNameOfValue(given)}.`);
   }
   const boundaries = given.map((each) => {
     const value = constantOf(each, context);
@@ -121,7 +121,7 @@ function checkAscending(boundaries: BsonArray, at: number, context: StageContext
   const lower = boundaries[at - 1] as BsonValue;
   const upper = boundaries[at] as BsonValue;
   if (classOf(lower) !== classOf(upper)) {
-    const types = `${typeName(lower)} and ${typeName(upper)}`;
+    const types = `${typeNameOfValue(lower)} and ${typeNameOfValue(upper)}`;
     const text = "All values in the the 'boundaries' option to $bucket must have the same type";
     throw mqlError(40193, `${text}. Found conflicting types ${types}.`);
   }
@@ -133,7 +133,7 @@ function checkAscending(boundaries: BsonArray, at: number, context: StageContext
 }
 
 function classOf(value: BsonValue): number {
-  return classOfType(bsonTypeOf(value));
+  return typeClassOf(bsonTypeOf(value));
 }
 
 function defaultOf(

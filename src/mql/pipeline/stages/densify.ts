@@ -13,7 +13,7 @@ import type { SortOrder } from "../../sort-order.ts";
 import type { Steps } from "../../steps.ts";
 import { measureValueMemory } from "../../value-memory.ts";
 import { isWholeNumber } from "../../whole-number.ts";
-import { timeAdder } from "../add-time.ts";
+import { createTimeAdder } from "../add-time.ts";
 import { parseFieldPath, valueAtPath, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import { groupKey } from "../group-key.ts";
@@ -21,7 +21,7 @@ import { withMemoryTracker } from "../stage-memory.ts";
 import type { StageMemoryTracker } from "../stage-memory.ts";
 import { StageOptions } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { documentArgument, shouldPauseAfter } from "../stage.ts";
+import { requireDocumentArgument, shouldYieldAfterDocument } from "../stage.ts";
 
 type Value = BsonNumber | BsonDate;
 type Bounds = "full" | "partition" | { readonly lower: Value; readonly upper: Value };
@@ -51,7 +51,11 @@ export function compileDensify(argument: BsonValue, context: StageContext): Stag
 
 function ruleOf(argument: BsonValue, context: StageContext): DensifySpec {
   const names = ["field", "partitionByFields", "range"];
-  const options = new StageOptions("$densify", documentArgument(argument, "$densify"), names);
+  const options = new StageOptions(
+    "$densify",
+    requireDocumentArgument(argument, "$densify"),
+    names,
+  );
   const range = new StageOptions("$densify.range", options.document("range"), [
     "bounds",
     "step",
@@ -78,7 +82,7 @@ function ruleOf(argument: BsonValue, context: StageContext): DensifySpec {
     throw mqlError(5733408, `${text} of partitionByFields. ${hint}`);
   }
   const sorted = bounds === "full" ? [field] : [...partitions, field];
-  const addTime = unit === undefined ? undefined : timeAdder(unit, context);
+  const addTime = unit === undefined ? undefined : createTimeAdder(unit, context);
   return {
     field: parseFieldPath(field),
     partitions: partitions.map(parseFieldPath),
@@ -212,7 +216,7 @@ class Densifier {
   *#rest(isWanted: (value: Value) => boolean): Steps<MqlDocument> {
     for (const partition of this.#partitions.values()) {
       yield* this.#fill(partition, isWanted);
-      if (shouldPauseAfter(partition.fields)) yield undefined;
+      if (shouldYieldAfterDocument(partition.fields)) yield undefined;
     }
   }
 
@@ -226,7 +230,7 @@ class Densifier {
       }
       checkPathConflict(partition.fields, field);
       yield withValueAt(partition.fields, field, partition.next);
-      if (shouldPauseAfter(partition.fields)) yield undefined;
+      if (shouldYieldAfterDocument(partition.fields)) yield undefined;
       partition.next = next(partition.next);
     }
   }

@@ -2,7 +2,7 @@
  * Implements $facet, which runs several pipelines on the same input and combines their results into
  * one document.
  */
-import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { bsonTypes, isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
 import { encodeIfSmall, encodeInSteps } from "../../large-values.ts";
@@ -16,7 +16,7 @@ import type { StageMemoryTracker } from "../stage-memory.ts";
 import { InnerPipeline } from "../inner-pipeline.ts";
 import type { PipelineSources } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { shouldPauseAfter, unionOfFields } from "../stage.ts";
+import { shouldYieldAfterDocument, unionOfFields } from "../stage.ts";
 
 interface Facet {
   readonly name: string;
@@ -40,13 +40,13 @@ export function compileFacet(argument: BsonValue, context: StageContext): Stage 
     if (!isArray(stages)) {
       throw mqlError(
         40170,
-        `arguments to $facet must be arrays, ${name} is type ${typeName(stages)}`,
+        `arguments to $facet must be arrays, ${name} is type ${typeNameOfValue(stages)}`,
       );
     }
     const wrong = stages.find((stage) => !isDocument(stage));
     if (wrong !== undefined) {
       const text = `elements of arrays in $facet spec must be non-empty objects, ${name} argument`;
-      const found = `${typeName(wrong)}: ${showValue(wrong)}`;
+      const found = `${typeNameOfValue(wrong)}: ${showValue(wrong)}`;
       throw mqlError(40171, `${text} contained an element of type ${found}`);
     }
     const pipeline = new InnerPipeline(context.compileInner(stages, "$facet"), context);
@@ -96,7 +96,7 @@ function* facetted(
       for (const [place, bytes] of (yield* (runs[at] as FacetRun).finish(batch)).entries()) {
         const raw = { bytes, type: bsonTypes.document, at: 0, end: bytes.length };
         writer.rawField(String(place), raw);
-        if (shouldPauseAfter(bytes)) yield undefined;
+        if (shouldYieldAfterDocument(bytes)) yield undefined;
       }
       writer.end();
     }
@@ -138,7 +138,7 @@ class FacetRun {
     for (;;) {
       while (this.#next < this.#waiting.length) {
         const document = this.#waiting[this.#next++] as MqlDocument;
-        if (shouldPauseAfter(document)) yield undefined;
+        if (shouldYieldAfterDocument(document)) yield undefined;
         yield document;
       }
       if (this.#isEnded) return;

@@ -2,12 +2,12 @@
  * Implements $fill, which replaces null and missing values, by translating it to $setWindowFields
  * and $addFields.
  */
-import { isDocument, typeName } from "../../../bson/types.ts";
+import { isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { StageOptions } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { documentArgument, unionOfFields } from "../stage.ts";
+import { requireDocumentArgument, unionOfFields } from "../stage.ts";
 import { compileAddFields } from "./add-fields.ts";
 import { compileSetWindowFields } from "./set-window-fields.ts";
 
@@ -18,7 +18,7 @@ const methods: ReadonlyMap<BsonValue, string> = new Map([
 
 export function compileFill(argument: BsonValue, context: StageContext): Stage {
   const names = ["partitionBy", "partitionByFields", "sortBy", "output"];
-  const options = new StageOptions("$fill", documentArgument(argument, "$fill"), names);
+  const options = new StageOptions("$fill", requireDocumentArgument(argument, "$fill"), names);
   const output = options.document("output");
   if (output.size === 0) {
     const text = "The output field in '$fill' must contain an object with at least one element";
@@ -83,7 +83,7 @@ function windowSpec(options: StageOptions, output: BsonDocument): BsonDocument {
       throw mqlError(6050204, text);
     }
     if (typeof partitionBy !== "string" && !isDocument(partitionBy)) {
-      const text = `BSON field '$fill.partitionBy' is the wrong type '${typeName(partitionBy)}'`;
+      const text = `BSON field '$fill.partitionBy' is the wrong type '${typeNameOfValue(partitionBy)}'`;
       throw mqlError("TypeMismatch", `${text}, expected types '[string, object]'`);
     }
     spec.set("partitionBy", partitionBy);

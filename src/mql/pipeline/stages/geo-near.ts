@@ -6,13 +6,22 @@
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
-import { toBsonDouble, isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
+import {
+  toBsonDouble,
+  isArray,
+  isDocument,
+  isNumeric,
+  typeNameOfValue,
+} from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
 import { EncodedGeoValue } from "../../filter/geo/geo-value.ts";
 import { parseNear } from "../../filter/geo/near-distance.ts";
-import { findNearestLocation, nearestLocationFinder } from "../../filter/geo/nearest-location.ts";
+import {
+  findNearestLocation,
+  createNearestLocationFinder,
+} from "../../filter/geo/nearest-location.ts";
 import type { NearestLocation } from "../../filter/geo/nearest-location.ts";
 import type { SearchIndexes } from "../../filter/search-indexes.ts";
 import {
@@ -24,7 +33,7 @@ import {
 import { toEncoded, isDecoded } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { computeWithPauses } from "../../pauses.ts";
+import { computeYieldingIfSlow } from "../../pauses.ts";
 import type { SharedMemoryBudget } from "../../query-context.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import type { SortOrder } from "../../sort-order.ts";
@@ -33,7 +42,7 @@ import { parseFieldPath, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import type { PipelineStart } from "../pipeline.ts";
 import { firstLocations } from "../location-fields.ts";
-import { documentArgument, DOCUMENTS_PER_SLICE, variablesOf } from "../stage.ts";
+import { requireDocumentArgument, DOCUMENTS_PER_SLICE, variablesOf } from "../stage.ts";
 import type { Stage, StageContext } from "../stage.ts";
 
 interface Near {
@@ -52,7 +61,7 @@ export function compileGeoNear(
   argument: BsonValue,
   context: StageContext,
 ): { readonly start: PipelineStart; readonly stage: Stage } {
-  const options = documentArgument(argument, "$geoNear");
+  const options = requireDocumentArgument(argument, "$geoNear");
   const query = queryOf(options);
   const fixed = usesVariables(options, context) ? undefined : nearOf(options, context);
   const key = fixed?.key;
@@ -106,7 +115,10 @@ function queryOf(options: BsonDocument): BsonDocument {
   }
   const query = options.get("query") ?? new Map();
   if (isDocument(query)) return query;
-  throw mqlError("TypeMismatch", `$geoNear 'query' must be an object, found ${typeName(query)}`);
+  throw mqlError(
+    "TypeMismatch",
+    `$geoNear 'query' must be an object, found ${typeNameOfValue(query)}`,
+  );
 }
 
 function nearOf(options: BsonDocument, context: StageContext): Near {
@@ -126,7 +138,7 @@ function nearOf(options: BsonDocument, context: StageContext): Near {
     if (result === undefined || isNumeric(result)) return result;
     throw mqlError(
       "TypeMismatch",
-      `$geoNear '${name}' must be a number, found ${typeName(result)}`,
+      `$geoNear '${name}' must be a number, found ${typeNameOfValue(result)}`,
     );
   };
   const text = (name: string, code: number) => {
@@ -198,7 +210,7 @@ function nearestFinder(key: string | undefined, conditions: BsonDocument): Near[
   if (key === undefined) {
     return (document) => findNearestLocation(firstLocations(decodeInterruptibly(document)), near);
   }
-  const find = nearestLocationFinder(key, near);
+  const find = createNearestLocationFinder(key, near);
   // Cache the encoded documents, because the function below is called again after each
   // interruption.
   const encoded = new WeakMap<BsonDocument, Buffer>();
@@ -214,7 +226,7 @@ function* withDistances(
   variables: Map<string, BsonValue>,
 ): Steps<MqlDocument> {
   for (const document of documents) {
-    const own = document && (yield* computeWithPauses(nearest, document));
+    const own = document && (yield* computeYieldingIfSlow(nearest, document));
     if (document === undefined || own === undefined) {
       yield undefined;
       continue;
@@ -245,7 +257,7 @@ function inOrder(documents: Steps<MqlDocument>, near: Near): Steps<MqlDocument> 
 function* withLocations(documents: Steps<MqlDocument>, { nearest }: Near): Steps<MqlDocument> {
   let dropped = 0;
   for (const document of documents) {
-    if (document === undefined || (yield* computeWithPauses(nearest, document)) !== undefined)
+    if (document === undefined || (yield* computeYieldingIfSlow(nearest, document)) !== undefined)
       yield document;
     else if (++dropped % DOCUMENTS_PER_SLICE === 0) yield undefined;
   }

@@ -4,7 +4,7 @@
  */
 import { countWork } from "../../../base/work-meter.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
-import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
+import { isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
@@ -15,10 +15,10 @@ import { LargeMap } from "../../large-map.ts";
 import { topLevelValue } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { shouldPause, computeWithPauses } from "../../pauses.ts";
+import { shouldYieldToEventLoop, computeYieldingIfSlow } from "../../pauses.ts";
 import type { Steps, Pausable } from "../../steps.ts";
 import { measureValueMemory } from "../../value-memory.ts";
-import { checkCollection } from "../collection-argument.ts";
+import { checkStageCollectionName } from "../collection-argument.ts";
 import { parseFieldPath, withDocumentsAt, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import { groupKey, groupKeyIfSmall, groupKeyInSteps } from "../group-key.ts";
@@ -27,7 +27,7 @@ import { indexableFilter } from "../indexable-filter.ts";
 import { joinValuesInSteps } from "../join-values.ts";
 import type { CollectionName, PipelineSources } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { documentArgument, shouldPauseAfter, variablesOf } from "../stage.ts";
+import { requireDocumentArgument, shouldYieldAfterDocument, variablesOf } from "../stage.ts";
 import { filterDocuments } from "./match.ts";
 
 interface Graph {
@@ -58,18 +58,18 @@ function graphOf(argument: BsonValue, context: StageContext): Graph {
   let startWith: Expression | undefined;
   let maxDepth = Number.POSITIVE_INFINITY;
   let restriction: Filter | undefined;
-  for (const [name, value] of documentArgument(argument, "$graphLookup")) {
+  for (const [name, value] of requireDocumentArgument(argument, "$graphLookup")) {
     if (name === "startWith") startWith = compileExpression(value, context);
     else if (name === "maxDepth") maxDepth = depthOf(value);
     else if (name === "restrictSearchWithMatch") {
       if (!isDocument(value)) {
-        throw mqlError(40185, `${name} must be an object, found ${typeName(value)}`);
+        throw mqlError(40185, `${name} must be an object, found ${typeNameOfValue(value)}`);
       }
       restriction = compileFilter(value, context);
     } else if (!textOptions.includes(name)) {
       throw mqlError(40104, `Unknown argument to $graphLookup: ${name}`);
     } else if (typeof value !== "string") {
-      const text = `expected string as argument for ${name}, found: ${typeName(value)}`;
+      const text = `expected string as argument for ${name}, found: ${typeNameOfValue(value)}`;
       throw mqlError(40103, text);
     } else texts.set(name, value);
   }
@@ -81,7 +81,7 @@ function graphOf(argument: BsonValue, context: StageContext): Graph {
     const text = "$graphLookup requires 'from', 'as', 'startWith', 'connectFromField', and";
     throw mqlError(40105, `${text} 'connectToField' to be specified.`);
   }
-  checkCollection({ collection: from }, "$graphLookup");
+  checkStageCollectionName({ collection: from }, "$graphLookup");
   parseFieldPath(connectTo);
   const depthField = texts.get("depthField");
   return {
@@ -99,7 +99,7 @@ function graphOf(argument: BsonValue, context: StageContext): Graph {
 
 function depthOf(value: BsonValue): number {
   if (!isNumeric(value)) {
-    throw mqlError(40100, `maxDepth must be numeric, found type: ${typeName(value)}`);
+    throw mqlError(40100, `maxDepth must be numeric, found type: ${typeNameOfValue(value)}`);
   }
   const depth = toDouble(value);
   if (depth < 0) {
@@ -116,9 +116,9 @@ function* reached(
 ): Steps<MqlDocument> {
   const startOf = (each: MqlDocument) => graph.startWith.evaluate(each, variablesOf(graph.context));
   for (const document of documents) {
-    if (document === undefined || shouldPauseAfter(document)) yield undefined;
+    if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
     if (document === undefined) continue;
-    const start = yield* computeWithPauses(startOf, document);
+    const start = yield* computeYieldingIfSlow(startOf, document);
     const values = isArray(start) ? start : start === undefined ? [] : [start];
     const held = new StageMemoryTracker("$graphLookup", graph.context.memory);
     try {
@@ -173,7 +173,7 @@ class Search {
   *#addNew(values: readonly BsonValue[], into: BsonValue[]): Pausable<void> {
     for (const value of values) {
       countWork(VALUE_WORK);
-      if (shouldPause()) yield undefined;
+      if (shouldYieldToEventLoop()) yield undefined;
       const { collation } = this.#graph.context;
       const key = groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation));
       if (this.#seenValues.get(key) !== undefined) continue;
@@ -190,10 +190,10 @@ class Search {
   *#step(values: readonly BsonValue[], depth: number, next: BsonValue[]): Pausable<void> {
     const { from, connectFrom, depthField, restriction, context } = this.#graph;
     countWork(VALUE_WORK * values.length);
-    if (shouldPause()) yield undefined;
+    if (shouldYieldToEventLoop()) yield undefined;
     const all = this.#sources.find(from, this.#filter(values));
     for (const document of restriction === undefined ? all : filterDocuments(all, restriction)) {
-      if (document === undefined || shouldPauseAfter(document)) yield undefined;
+      if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
       if (document === undefined) continue;
       const id = topLevelValue(document, "_id");
       if (id === undefined) {

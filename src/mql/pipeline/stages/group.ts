@@ -17,7 +17,7 @@ export function compileGroup(argument: BsonValue, context: StageContext): Stage 
   if (id === undefined) throw mqlError(15955, "a group specification must include an _id");
   checkId(id);
   const others = new Map([...argument].filter(([name]) => name !== "_id"));
-  return groupStage(
+  return createGroupStage(
     { id: compileExpression(id, context), field: referencedTopLevelField(id) },
     others,
     context,
@@ -30,7 +30,7 @@ interface GroupId {
   readonly field?: string | undefined;
 }
 
-export function groupStage(
+export function createGroupStage(
   { id, field }: GroupId,
   spec: BsonDocument,
   context: StageContext,

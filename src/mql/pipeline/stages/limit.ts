@@ -10,22 +10,22 @@ import type { Stage } from "../stage.ts";
 import { noFields, DOCUMENTS_PER_SLICE } from "../stage.ts";
 
 export function compileLimit(argument: BsonValue): Stage {
-  const count = limitArgument(argument);
+  const count = parseLimitArgument(argument);
   return { fields: noFields, run: (documents) => limitDocuments(documents, count) };
 }
 
 export function compileSkip(argument: BsonValue): Stage {
-  const count = skipArgument(argument);
+  const count = parseSkipArgument(argument);
   return { fields: noFields, run: (documents) => skipDocuments(documents, count) };
 }
 
-export function limitArgument(argument: BsonValue): number {
+export function parseLimitArgument(argument: BsonValue): number {
   const count = countArgument(argument, "$limit", 5107201);
   if (count === 0) throw mqlError(15958, "the limit must be positive");
   return count;
 }
 
-export function skipArgument(argument: BsonValue): number {
+export function parseSkipArgument(argument: BsonValue): number {
   return countArgument(argument, "$skip", 5107200);
 }
 

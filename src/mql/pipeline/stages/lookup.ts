@@ -2,13 +2,13 @@
  * Compiles $lookup, which adds an array of matching documents from another collection to each input
  * document.
  */
-import { isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mentionsVariable } from "../../expression/mentions.ts";
 import { compileFilterNode } from "../../filter/compile-filter.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
-import { checkCollection } from "../collection-argument.ts";
+import { checkStageCollectionName } from "../collection-argument.ts";
 import { parseFieldPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import type { JoinRule } from "../foreign-join.ts";
@@ -88,7 +88,7 @@ function failed(text: string) {
 
 function parse(argument: BsonValue): LookupArguments {
   if (!isDocument(argument)) {
-    const found = typeName(argument);
+    const found = typeNameOfValue(argument);
     throw failed(`the $lookup stage specification must be an object, but found ${found}`);
   }
   const texts = new Map<string, string>();
@@ -102,14 +102,18 @@ function parse(argument: BsonValue): LookupArguments {
     } else if (name === "let") {
       if (!isDocument(value)) {
         const found = `${name}: ${showValue(value)}`;
-        throw failed(`$lookup argument '${found}' must be an object, is type ${typeName(value)}`);
+        throw failed(
+          `$lookup argument '${found}' must be an object, is type ${typeNameOfValue(value)}`,
+        );
       }
       spec = value;
     } else if (name === "from" && typeof value !== "string") {
-      throw failed(`$lookup 'from' field must be a string, but found ${typeName(value)}`);
+      throw failed(`$lookup 'from' field must be a string, but found ${typeNameOfValue(value)}`);
     } else if (typeof value !== "string") {
       const found = `${name}: ${showValue(value)}`;
-      throw failed(`$lookup argument '${found}' must be a string, is type ${typeName(value)}`);
+      throw failed(
+        `$lookup argument '${found}' must be a string, is type ${typeNameOfValue(value)}`,
+      );
     } else if (["from", "as", "localField", "foreignField"].includes(name)) {
       texts.set(name, value);
     } else throw failed(`unknown argument to $lookup: ${name}`);
@@ -125,7 +129,7 @@ interface Given {
 
 function checked({ texts, pipeline, spec }: Given): LookupArguments {
   const from = texts.get("from");
-  if (from !== undefined) checkCollection({ collection: from }, "$lookup");
+  if (from !== undefined) checkStageCollectionName({ collection: from }, "$lookup");
   else if (pipeline === undefined) throw failed("must specify 'pipeline' when 'from' is empty");
   else if (!startsWithDocuments(pipeline)) {
     const text =

@@ -7,11 +7,11 @@ import { nearNotAllowedError } from "../../filter/search-indexes.ts";
 import { encodeIfSmall, encodeInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { tryWithoutPausing, computeInSlices, unfinished } from "../../pauses.ts";
+import { tryWithoutYielding, computeInSlices, unfinished } from "../../pauses.ts";
 import type { Steps } from "../../steps.ts";
 import { fieldsOfFilter, hasNearCondition } from "../filter-fields.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { shouldPauseAfter } from "../stage.ts";
+import { shouldYieldAfterDocument } from "../stage.ts";
 
 export function compileMatch(argument: BsonValue, context: StageContext): Stage {
   if (!isDocument(argument)) {
@@ -38,10 +38,10 @@ export function* filterDocuments<D extends MqlDocument>(
 ): Steps<D> {
   const { matches } = filter;
   for (const document of documents) {
-    if (document === undefined || shouldPauseAfter(document)) yield undefined;
+    if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
     if (document === undefined) continue;
     const bytes = encodeIfSmall(document) ?? (yield* encodeInSteps(document));
-    const isMatch = tryWithoutPausing(matches, bytes);
+    const isMatch = tryWithoutYielding(matches, bytes);
     if (isMatch === unfinished ? yield* computeInSlices(matches, bytes) : isMatch) yield document;
   }
 }

@@ -1,8 +1,8 @@
 /** Validates $out and $merge. The engine performs the actual writes. */
-import { isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { invalidChoiceError, mqlError } from "../../mql-error.ts";
-import { checkCollection, parseNamespaceDocument } from "../collection-argument.ts";
+import { checkStageCollectionName, parseNamespaceDocument } from "../collection-argument.ts";
 import { parseFieldPath } from "../field-path.ts";
 import { LetVariables } from "../let-variables.ts";
 import type { CollectionName, PipelineEnd } from "../pipeline.ts";
@@ -18,7 +18,7 @@ function outTarget(argument: BsonValue): CollectionName {
   if (typeof argument === "string") return { collection: argument };
   if (!isDocument(argument)) {
     const text = "$out only supports a string or object argument, but found";
-    throw mqlError(16990, `${text} ${typeName(argument)}`);
+    throw mqlError(16990, `${text} ${typeNameOfValue(argument)}`);
   }
   if (argument.has("timeseries")) {
     throw mqlError("CommandNotSupported", "$out cannot create time series collections");
@@ -30,7 +30,7 @@ function outTarget(argument: BsonValue): CollectionName {
 }
 
 function checkTarget(into: CollectionName, stage: string): void {
-  checkCollection(into, `${stage} target`);
+  checkStageCollectionName(into, `${stage} target`);
   if (into.collection.startsWith("system.")) {
     const [code, what] = stage === "$out" ? [17385, "$out"] : [31319, "$merge"];
     throw mqlError(code, `Cannot ${what} to special collection: ${into.collection}`);
@@ -58,7 +58,7 @@ const supportedModes: ReadonlySet<string> = new Set([
 export function compileMerge(argument: BsonValue, context: StageContext): PipelineEnd {
   if (typeof argument !== "string" && !isDocument(argument)) {
     const text = "$merge requires a string or object argument, but found";
-    throw mqlError("TypeMismatch", `${text} ${typeName(argument)}`);
+    throw mqlError("TypeMismatch", `${text} ${typeNameOfValue(argument)}`);
   }
   const given: BsonDocument = isDocument(argument) ? argument : new Map([["into", argument]]);
   for (const name of given.keys()) {
@@ -97,7 +97,7 @@ function mergeTarget(into: BsonValue | undefined): CollectionName {
   if (typeof into === "string") return { collection: into };
   if (!isDocument(into)) {
     const text = "$merge 'into' field  must be either a string or an object, but found";
-    throw mqlError(51178, `${text} ${typeName(into)}`);
+    throw mqlError(51178, `${text} ${typeNameOfValue(into)}`);
   }
   const { database, collection = "" } = parseNamespaceDocument(into, "into");
   if (collection !== "") return { database, collection };
@@ -112,7 +112,7 @@ function matchedMode(value: BsonValue): string | BsonArray {
   }
   if (typeof value !== "string") {
     const text = "$merge 'whenMatched' field  must be either a string or an array, but found";
-    throw mqlError(51191, `${text} ${typeName(value)}`);
+    throw mqlError(51191, `${text} ${typeNameOfValue(value)}`);
   }
   if (whenMatchedModes.includes(value)) return value;
   throw invalidChoiceError("whenMatched", value);
@@ -139,14 +139,14 @@ function checkUpdate(stages: BsonArray): void {
 function notMatchedMode(value: BsonValue): string {
   if (typeof value === "string" && whenNotMatchedModes.includes(value)) return value;
   if (typeof value === "string") throw invalidChoiceError("whenNotMatched", value);
-  const text = `BSON field '$merge.whenNotMatched' is the wrong type '${typeName(value)}'`;
+  const text = `BSON field '$merge.whenNotMatched' is the wrong type '${typeNameOfValue(value)}'`;
   throw mqlError("TypeMismatch", `${text}, expected type 'string'`);
 }
 
 function onFields(on: BsonValue): BsonArray {
   if (typeof on !== "string" && !isArray(on)) {
     const text = "$merge 'on' field  must be either a string or an array of strings, but found";
-    throw mqlError(51186, `${text} ${typeName(on)}`);
+    throw mqlError(51186, `${text} ${typeNameOfValue(on)}`);
   }
   const fields = isArray(on) ? on : [on];
   if (fields.length === 0) {
@@ -155,7 +155,7 @@ function onFields(on: BsonValue): BsonArray {
   }
   fields.forEach((field, at) => {
     if (typeof field !== "string") {
-      const text = `$merge 'on' array elements must be strings, but found ${typeName(field)}`;
+      const text = `$merge 'on' array elements must be strings, but found ${typeNameOfValue(field)}`;
       throw mqlError(51134, text);
     }
     parseFieldPath(field);
@@ -173,7 +173,7 @@ function letOf(
   context: StageContext,
 ): LetVariables | undefined {
   if (given !== undefined && !isDocument(given)) {
-    const text = `BSON field '$merge.let' is the wrong type '${typeName(given)}'`;
+    const text = `BSON field '$merge.let' is the wrong type '${typeNameOfValue(given)}'`;
     throw mqlError("TypeMismatch", `${text}, expected type 'object'`);
   }
   if (mode !== "pipeline") {

@@ -1,17 +1,17 @@
 /**
  * Implements $redact, which keeps or removes documents and subdocuments according to an expression.
  */
-import { isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
 import { mapElementsInterruptibly, decodeInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { computeWithPauses } from "../../pauses.ts";
+import { computeYieldingIfSlow } from "../../pauses.ts";
 import type { Steps } from "../../steps.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { shouldPauseAfter, variablesOf } from "../stage.ts";
+import { shouldYieldAfterDocument, variablesOf } from "../stage.ts";
 
 /** The values of $$KEEP, $$PRUNE and $$DESCEND. */
 const decisions: ReadonlyMap<string, BsonValue> = new Map([
@@ -44,9 +44,9 @@ interface Redaction {
 function* redacted(documents: Steps<MqlDocument>, redaction: Redaction): Steps<MqlDocument> {
   const redact = (root: BsonDocument) => redactOne(root, redaction);
   for (const document of documents) {
-    if (document === undefined || shouldPauseAfter(document)) yield undefined;
+    if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
     if (document === undefined) continue;
-    const result = yield* computeWithPauses(redact, yield* decodeInSteps(document));
+    const result = yield* computeYieldingIfSlow(redact, yield* decodeInSteps(document));
     if (result !== undefined) yield result;
   }
 }
@@ -65,7 +65,7 @@ function redactOne(root: BsonDocument, redaction: Redaction): BsonDocument | und
     const text = "$redact's expression should not return anything aside from the variables";
     throw mqlError(
       17053,
-      `${text} $$KEEP, $$DESCEND, and $$PRUNE, but returned ${typeName(decision)}`,
+      `${text} $$KEEP, $$DESCEND, and $$PRUNE, but returned ${typeNameOfValue(decision)}`,
     );
   };
   return redact(root);

@@ -2,7 +2,7 @@
  * Implements $replaceRoot and $replaceWith, which replace each document with the result of an
  * expression.
  */
-import { isDocument, typeName } from "../../../bson/types.ts";
+import { isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { toDecoded } from "../../mql-document.ts";
@@ -14,7 +14,7 @@ import { variablesOf } from "../stage.ts";
 
 export function compileReplaceRoot(argument: BsonValue, context: StageContext): Stage {
   if (!isDocument(argument)) {
-    const found = typeName(argument);
+    const found = typeNameOfValue(argument);
     const text = "expected an object as specification for $replaceRoot stage, got";
     throw mqlError(40229, `${text} ${found}`);
   }
@@ -48,7 +48,7 @@ function replaceStage(value: BsonValue, context: StageContext, what: string): St
         throw mqlError(
           40228,
           `${what} must evaluate to an object, but resulting value was: ${showValue(result)}. ` +
-            `Type of resulting value: '${typeName(result)}'. ` +
+            `Type of resulting value: '${typeNameOfValue(result)}'. ` +
             `Input document: ${showValue(toDecoded(document))}`,
         );
       }),

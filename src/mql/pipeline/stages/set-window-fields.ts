@@ -21,7 +21,7 @@ import { topLevelName } from "../filter-fields.ts";
 import { newProjectionNode, createProjector } from "../projection-tree.ts";
 import { StageOptions } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { documentArgument, unionOfFields, variablesOf } from "../stage.ts";
+import { requireDocumentArgument, unionOfFields, variablesOf } from "../stage.ts";
 import { compileWindowOutput } from "../window-output.ts";
 import { WindowPartition } from "../window-partition.ts";
 import type { WindowPlan } from "../window-partition.ts";
@@ -33,7 +33,7 @@ interface WindowStage extends WindowPlan {
 }
 
 export function compileSetWindowFields(argument: BsonValue, context: StageContext): Stage {
-  const spec = documentArgument(argument, "$setWindowFields");
+  const spec = requireDocumentArgument(argument, "$setWindowFields");
   const options = new StageOptions("$setWindowFields", spec, ["partitionBy", "sortBy", "output"]);
   const output = options.document("output");
   const partitionBy = options.get("partitionBy");

@@ -6,14 +6,14 @@ import { mqlError } from "../../mql-error.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import { topLevelName } from "../filter-fields.ts";
 import type { Stage, StageCompiler, StageContext } from "../stage.ts";
-import { limitArgument, skipArgument } from "./limit.ts";
+import { parseLimitArgument, parseSkipArgument } from "./limit.ts";
 
 export function compileSortStage(
   argument: BsonValue,
   context: StageContext,
   following: Parameters<StageCompiler>[2] = [],
 ): Stage {
-  const order = compileSort(sortArgument(argument), context);
+  const order = compileSort(parseSortArgument(argument), context);
   const { memory } = context;
   const limits = { count: wantedCount(following), memory };
   return {
@@ -23,7 +23,7 @@ export function compileSortStage(
   };
 }
 
-export function sortArgument(argument: BsonValue): BsonDocument {
+export function parseSortArgument(argument: BsonValue): BsonDocument {
   if (!isDocument(argument)) {
     throw mqlError(15973, "the $sort key specification must be an object");
   }
@@ -50,8 +50,8 @@ const oneToOne: ReadonlySet<string> = new Set([
 function wantedCount(following: Parameters<StageCompiler>[2] = []): number | undefined {
   let skipped = 0;
   for (const { name, argument } of following) {
-    if (name === "$limit") return skipped + limitArgument(argument);
-    if (name === "$skip") skipped += skipArgument(argument);
+    if (name === "$limit") return skipped + parseLimitArgument(argument);
+    if (name === "$skip") skipped += parseSkipArgument(argument);
     else if (!oneToOne.has(name)) return undefined;
   }
   return undefined;

@@ -1,7 +1,7 @@
 /**
  * Validates initial stages such as $changeStream and $collStats, whose output the engine provides.
  */
-import { isDocument, typeName } from "../../../bson/types.ts";
+import { isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { PipelineStart } from "../pipeline.ts";
@@ -63,7 +63,8 @@ export const engineSourceStages: readonly string[] = [...rules.keys()];
 
 export function compileEngineSource(stage: string, argument: BsonValue): PipelineStart {
   const { code, text, options } = rules.get(stage) as Rule;
-  if (!isDocument(argument)) throw mqlError(code, `${text}, but found: ${typeName(argument)}`);
+  if (!isDocument(argument))
+    throw mqlError(code, `${text}, but found: ${typeNameOfValue(argument)}`);
   for (const name of options === undefined ? [] : argument.keys()) {
     if (options?.includes(name) === true) continue;
     if (options?.length === 0) throw mqlError(code, text);

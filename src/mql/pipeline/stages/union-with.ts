@@ -1,11 +1,11 @@
 /** Implements $unionWith, which appends the documents of another collection to the input. */
-import { isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { innerContext } from "../../query-context.ts";
+import { subPipelineContext } from "../../query-context.ts";
 import type { Steps } from "../../steps.ts";
-import { checkCollection } from "../collection-argument.ts";
+import { checkStageCollectionName } from "../collection-argument.ts";
 import { InnerPipeline } from "../inner-pipeline.ts";
 import type { CollectionName, PipelineSources } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
@@ -19,8 +19,8 @@ interface Union {
 export function compileUnionWith(argument: BsonValue, context: StageContext): Stage {
   const { collection, stages } = parse(argument);
   const from = collection === undefined ? undefined : { collection };
-  if (from !== undefined) checkCollection(from, "$unionWith");
-  const inner = innerContext(context, collection);
+  if (from !== undefined) checkStageCollectionName(from, "$unionWith");
+  const inner = subPipelineContext(context, collection);
   const pipeline = new InnerPipeline(context.compileInner(stages, "$unionWith", inner), inner);
   if (from === undefined && !pipeline.isSource) {
     const text =
@@ -40,7 +40,7 @@ function parse(argument: BsonValue): {
   if (typeof argument === "string") return { collection: argument, stages: [] };
   if (!isDocument(argument)) {
     const text = "the $unionWith stage specification must be an object or string, but found";
-    throw mqlError("FailedToParse", `${text} ${typeName(argument)}`);
+    throw mqlError("FailedToParse", `${text} ${typeNameOfValue(argument)}`);
   }
   for (const name of argument.keys()) {
     if (name !== "coll" && name !== "pipeline") {
@@ -56,7 +56,7 @@ function parse(argument: BsonValue): {
 }
 
 function wrongType(name: string, value: BsonValue, expected: string): Error {
-  const text = `BSON field '$unionWith.${name}' is the wrong type '${typeName(value)}'`;
+  const text = `BSON field '$unionWith.${name}' is the wrong type '${typeNameOfValue(value)}'`;
   return mqlError("TypeMismatch", `${text}, expected type '${expected}'`);
 }
 

@@ -1,7 +1,7 @@
 /** Implements $unwind, which outputs one document for each element of an array. */
 import { countWork } from "../../../base/work-meter.ts";
 import { ElementCursor } from "../../../bson/read.ts";
-import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { bsonTypes, isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { LARGE_VALUE_BYTES, decodeInSteps } from "../../large-values.ts";
 import { isDecoded } from "../../mql-document.ts";
@@ -11,7 +11,7 @@ import type { Steps } from "../../steps.ts";
 import { elementAtPath, parseFieldPath, valueAtPath, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import type { Stage } from "../stage.ts";
-import { shouldPauseAfter } from "../stage.ts";
+import { shouldYieldAfterDocument } from "../stage.ts";
 
 interface Unwinding {
   readonly path: FieldPath;
@@ -34,7 +34,7 @@ export function compileUnwind(argument: BsonValue): Stage {
 function unwindArgument(argument: BsonValue): Unwinding {
   if (typeof argument === "string") return { ...unwindPath(argument), keepsEmpty: false };
   if (!isDocument(argument)) {
-    const found = typeName(argument);
+    const found = typeNameOfValue(argument);
     throw mqlError(
       15981,
       `expected either a string or an object as specification for $unwind stage, got ${found}`,
@@ -81,12 +81,12 @@ function unwindOptions(argument: BsonDocument) {
 }
 
 function expected(code: number, what: string, value: BsonValue) {
-  return mqlError(code, `expected ${what} to $unwind stage, got ${typeName(value)}`);
+  return mqlError(code, `expected ${what} to $unwind stage, got ${typeNameOfValue(value)}`);
 }
 
 function* unwound(documents: Steps<MqlDocument>, unwinding: Unwinding): Steps<MqlDocument> {
   for (const given of documents) {
-    if (given === undefined || shouldPauseAfter(given)) yield undefined;
+    if (given === undefined || shouldYieldAfterDocument(given)) yield undefined;
     if (given === undefined) continue;
     // A large document is decoded once. Otherwise each result would have to copy all its bytes or
     // scan the whole array.
@@ -94,7 +94,7 @@ function* unwound(documents: Steps<MqlDocument>, unwinding: Unwinding): Steps<Mq
     for (const each of unwoundOne(isLarge ? yield* decodeInSteps(given) : given, unwinding)) {
       yield each;
       if (isDecoded(each)) countWork(2 * each.size);
-      if (shouldPauseAfter(each)) yield undefined;
+      if (shouldYieldAfterDocument(each)) yield undefined;
     }
   }
 }

@@ -13,7 +13,7 @@ import { showValue } from "../../show-value.ts";
 import type { Steps } from "../../steps.ts";
 import { vectorOfValue } from "../../vector-value.ts";
 import type { PipelineStart } from "../pipeline.ts";
-import { documentArgument } from "../stage.ts";
+import { requireDocumentArgument } from "../stage.ts";
 import type { Stage, StageContext } from "../stage.ts";
 
 /** The maximum number of results of one search. It is also Atlas's limit for `numCandidates`. */
@@ -25,7 +25,7 @@ export function compileVectorSearch(
   argument: BsonValue,
   context: StageContext,
 ): { readonly start: PipelineStart; readonly stage: Stage } {
-  const options = documentArgument(argument, "$vectorSearch");
+  const options = requireDocumentArgument(argument, "$vectorSearch");
   const unknown = [...options.keys()].find((name) => !known.includes(name));
   if (unknown !== undefined) {
     throw mqlError(40415, `BSON field '$vectorSearch.${unknown}' is an unknown field.`);

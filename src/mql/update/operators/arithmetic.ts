@@ -1,5 +1,5 @@
 /** Implements $inc, $mul and $bit. The result has the wider type of the two numbers. */
-import { addExactly, isInteger, multiplyExactly } from "../../../bson/arithmetic.ts";
+import { addUnlessOverflow, isInteger, multiplyUnlessOverflow } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { readValue } from "../../../bson/read.ts";
 import {
@@ -7,7 +7,7 @@ import {
   Decimal128,
   isDocument,
   isNumeric,
-  typeName,
+  typeNameOfValue,
   bsonTypeOf,
 } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -54,19 +54,19 @@ function parseCalculation({ operator, verb, calculate }: Calculation): ParseModi
 export const parseInc = parseCalculation({
   operator: "$inc",
   verb: "increment",
-  calculate: addExactly,
+  calculate: addUnlessOverflow,
 });
 
 export const parseMul = parseCalculation({
   operator: "$mul",
   verb: "multiply",
-  calculate: multiplyExactly,
+  calculate: multiplyUnlessOverflow,
 });
 
 function notNumeric(operator: string, value: BsonValue, { name, id }: FieldLocation): Error {
   const message =
     `Cannot apply ${operator} to a value of non-numeric type. {${id}} has the field '${name}' ` +
-    `of non-numeric type ${typeName(value)}`;
+    `of non-numeric type ${typeNameOfValue(value)}`;
   return mqlError("TypeMismatch", message);
 }
 
@@ -103,7 +103,7 @@ export const parseBit: ParseModifier = (argument) => {
       if (!isNumeric(number) || !isInteger(number)) {
         const message =
           `Cannot apply $bit to a value of non-integral type.${id} has the field ${name} ` +
-          `of non-integer type ${typeName(number)}`;
+          `of non-integer type ${typeNameOfValue(number)}`;
         throw mqlError("BadValue", message);
       }
       const encoded = encodeValue(apply(number));
@@ -116,7 +116,7 @@ export const parseBit: ParseModifier = (argument) => {
 function parseBitSteps(argument: BsonValue): readonly BitStep[] {
   if (!isDocument(argument)) {
     const message =
-      `The $bit modifier is not compatible with a ${typeName(argument)}. ` +
+      `The $bit modifier is not compatible with a ${typeNameOfValue(argument)}. ` +
       "You must pass in an embedded document: {$bit: {field: {and/or/xor: #}}";
     throw mqlError("BadValue", message);
   }
@@ -131,7 +131,7 @@ function parseBitSteps(argument: BsonValue): readonly BitStep[] {
     }
     if (!isNumeric(operand) || !isInteger(operand)) {
       const message =
-        `The $bit modifier field must be an Integer(32/64 bit); a '${typeName(operand)}' ` +
+        `The $bit modifier field must be an Integer(32/64 bit); a '${typeNameOfValue(operand)}' ` +
         `is not supported here: {${showField(name, operand)}}`;
       throw mqlError("BadValue", message);
     }

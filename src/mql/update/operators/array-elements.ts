@@ -7,13 +7,13 @@ import {
   isArray,
   isDocument,
   isNumeric,
-  nameOfType,
-  typeName,
+  typeNameOfCode,
+  typeNameOfValue,
 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeValue, buildBsonDocument } from "../../../bson/write.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
-import { membershipTest } from "../../filter/in-test.ts";
+import { compileMembershipTest } from "../../filter/in-test.ts";
 import { mqlError } from "../../mql-error.ts";
 import { groupKey } from "../../pipeline/group-key.ts";
 import type { QueryContext } from "../../query-context.ts";
@@ -30,13 +30,13 @@ export const parseAddToSet: ParseModifier = (argument, _field, { collation }) =>
     const key = groupKey(value, collation);
     if (!values.has(key)) values.set(key, encodeValue(value));
   }
-  const isWanted = membershipTest(wanted, collation);
+  const isWanted = compileMembershipTest(wanted, collation);
   return {
     change: (value, { name }) => {
       if (value.type !== bsonTypes.array) {
         const message =
           `Cannot apply $addToSet to non-array field. Field named '${name}' has non-array type ` +
-          nameOfType(value.type);
+          typeNameOfCode(value.type);
         throw mqlError("BadValue", message);
       }
       const missing = new Map(values);
@@ -59,7 +59,8 @@ function parseEach(argument: BsonValue): readonly BsonValue[] {
   const [, each] = first;
   if (!isArray(each)) {
     const message =
-      "The argument to $each in $addToSet must be an array but it was of type " + typeName(each);
+      "The argument to $each in $addToSet must be an array but it was of type " +
+      typeNameOfValue(each);
     throw mqlError("TypeMismatch", message);
   }
   if (argument.size === 1) return each;
@@ -72,7 +73,7 @@ export const parsePop: ParseModifier = (argument, field) => {
   return {
     change: (value, { path }) => {
       if (value.type !== bsonTypes.array) {
-        const type = nameOfType(value.type);
+        const type = typeNameOfCode(value.type);
         const message = `Path '${path}' contains an element of non-array type '${type}'`;
         throw mqlError("TypeMismatch", message);
       }
@@ -113,10 +114,10 @@ function removing(test: ElementTest): Modifier {
 
 export const parsePullAll: ParseModifier = (argument, _field, { collation }) => {
   if (!isArray(argument)) {
-    const message = `$pullAll requires an array argument but was given a ${typeName(argument)}`;
+    const message = `$pullAll requires an array argument but was given a ${typeNameOfValue(argument)}`;
     throw mqlError("BadValue", message);
   }
-  const test = membershipTest(argument, collation);
+  const test = compileMembershipTest(argument, collation);
   return removing(({ bytes, type, at }) => test(bytes, type, at));
 };
 
@@ -127,7 +128,7 @@ export const parsePullAll: ParseModifier = (argument, _field, { collation }) => 
 export const parsePull: ParseModifier = (argument, _field, context) => {
   if (argument instanceof BsonRegex) return removing(valueTest(argument, context));
   if (!isDocument(argument)) {
-    const test = membershipTest([argument], context.collation);
+    const test = compileMembershipTest([argument], context.collation);
     return removing(({ bytes, type, at }) => test(bytes, type, at));
   }
   const [first = ""] = argument.keys();

@@ -3,7 +3,13 @@ import type { ParseModifier } from "../modifier.ts";
 import { parseBit, parseInc, parseMul } from "./arithmetic.ts";
 import { parseAddToSet, parsePop, parsePull, parsePullAll } from "./array-elements.ts";
 import { parsePush } from "./push.ts";
-import { parseCurrentDate, minOrMaxParser, parseSet, parseSetOnInsert, parseUnset } from "./set.ts";
+import {
+  parseCurrentDate,
+  createMinOrMaxParser,
+  parseSet,
+  parseSetOnInsert,
+  parseUnset,
+} from "./set.ts";
 
 /**
  * All update operators except $rename, which is handled separately because it involves two fields.
@@ -13,8 +19,8 @@ export const updateOperators: ReadonlyMap<string, ParseModifier> = new Map([
   ["$bit", parseBit],
   ["$currentDate", parseCurrentDate],
   ["$inc", parseInc],
-  ["$max", minOrMaxParser(1)],
-  ["$min", minOrMaxParser(-1)],
+  ["$max", createMinOrMaxParser(1)],
+  ["$min", createMinOrMaxParser(-1)],
   ["$mul", parseMul],
   ["$pop", parsePop],
   ["$pull", parsePull],

@@ -8,8 +8,8 @@ import {
   isArray,
   isDocument,
   isNumeric,
-  nameOfType,
-  typeName,
+  typeNameOfCode,
+  typeNameOfValue,
 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeValue } from "../../../bson/write.ts";
@@ -40,7 +40,7 @@ export const parsePush: ParseModifier = (argument, _field, { collation }) => {
     change: (value, { path, id }) => {
       if (value.type === bsonTypes.array) return pushInto(value, push);
       const message =
-        `The field '${path}' must be an array but is of type ${nameOfType(value.type)} ` +
+        `The field '${path}' must be an array but is of type ${typeNameOfCode(value.type)} ` +
         `in document {${id}}`;
       throw mqlError("BadValue", message);
     },
@@ -88,7 +88,8 @@ function parseClauses(argument: BsonDocument, compareText: StringComparator | un
   const each = argument.get("$each");
   if (!isArray(each)) {
     const message =
-      "The argument to $each in $push must be an array but it was of type: " + typeName(each);
+      "The argument to $each in $push must be an array but it was of type: " +
+      typeNameOfValue(each);
     throw mqlError("BadValue", message);
   }
   const slice = parseInteger(argument.get("$slice"), (type) => {
@@ -113,7 +114,7 @@ function parseInteger(
 ): number | undefined {
   if (value === undefined) return undefined;
   const whole = isWholeNumber(value) ? truncateToInt64(value) : undefined;
-  if (whole === undefined) throw mqlError("BadValue", refusal(typeName(value)));
+  if (whole === undefined) throw mqlError("BadValue", refusal(typeNameOfValue(value)));
   return Number(whole);
 }
 

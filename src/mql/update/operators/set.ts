@@ -2,7 +2,7 @@
 import { compareValues } from "../../../bson/compare.ts";
 import { readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
-import { BsonDate, isDocument, Timestamp, typeName } from "../../../bson/types.ts";
+import { BsonDate, isDocument, Timestamp, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeValue } from "../../../bson/write.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -11,17 +11,17 @@ import { areIdentical } from "../modifier.ts";
 import type { Modifier, ParseModifier } from "../modifier.ts";
 
 /** Returns a modifier that sets a field to `wanted`. */
-export function setModifier(wanted: RawValue): Modifier {
+export function createSetModifier(wanted: RawValue): Modifier {
   return {
     change: (value) => (areIdentical(value, wanted) ? undefined : wanted),
     create: () => wanted,
   };
 }
 
-export const parseSet: ParseModifier = (argument) => setModifier(encodeValue(argument));
+export const parseSet: ParseModifier = (argument) => createSetModifier(encodeValue(argument));
 
 export const parseSetOnInsert: ParseModifier = (argument) => {
-  return { ...setModifier(encodeValue(argument)), isForInsert: true };
+  return { ...createSetModifier(encodeValue(argument)), isForInsert: true };
 };
 
 const unset: Modifier = { change: () => "removed", ignoresBlockedPath: true };
@@ -29,7 +29,7 @@ const unset: Modifier = { change: () => "removed", ignoresBlockedPath: true };
 export const parseUnset: ParseModifier = () => unset;
 
 /** Returns the parser for $min if `sign` is -1, or for $max if it is 1. */
-export function minOrMaxParser(sign: -1 | 1): ParseModifier {
+export function createMinOrMaxParser(sign: -1 | 1): ParseModifier {
   return (argument, _field, { collation }) => {
     const wanted = encodeValue(argument);
     return {
@@ -57,7 +57,7 @@ function wantsDate(argument: BsonValue): boolean {
   if (typeof argument === "boolean") return true;
   if (!isDocument(argument)) {
     const message =
-      `${typeName(argument)} is not valid type for $currentDate. Please use a boolean ('true') ` +
+      `${typeNameOfValue(argument)} is not valid type for $currentDate. Please use a boolean ('true') ` +
       "or a $type expression ({$type: 'timestamp/date'}).";
     throw mqlError("BadValue", message);
   }

@@ -1,7 +1,7 @@
 /** Converts time-series queries and results to and from gRPC messages, on client and server. */
 import { CronosError } from "../../../base/errors.ts";
 import type {
-  Cell,
+  ResultCell,
   QueryEvent,
   ResultSeries,
 } from "../../../engine/series/results/query-result.ts";
@@ -125,7 +125,7 @@ function columnType(name: string): ColumnType {
 
 const columnTypes = ["time", "float", "integer", "unsigned", "string", "boolean", "tag"] as const;
 
-function cellOf(message: DataValueMessage): Cell {
+function cellOf(message: DataValueMessage): ResultCell {
   const value = decodeData(message);
   if (value === undefined) return null;
   if (typeof value !== "object") return value;

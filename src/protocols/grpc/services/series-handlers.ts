@@ -10,7 +10,7 @@ import type {
   sendUnaryData,
 } from "@grpc/grpc-js";
 import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
-import { seriesCredentials } from "../../../engine/series/access/series-credentials.ts";
+import { parseSeriesCredentials } from "../../../engine/series/access/series-credentials.ts";
 import { iterateWhileAllowed } from "../../../engine/auth/while-allowed.ts";
 import { RESULT_CHUNK_ROWS } from "../../../engine/series/statements/local-series.ts";
 import type { SeriesServices } from "../../../engine/series/statements/local-series.ts";
@@ -75,7 +75,10 @@ export async function authenticateSeriesCall(
   call: SeriesCall,
 ): Promise<SeriesCaller> {
   const [header] = call.metadata.get("authorization");
-  const credentials = seriesCredentials(new Map(), header === undefined ? header : String(header));
+  const credentials = parseSeriesCredentials(
+    new Map(),
+    header === undefined ? header : String(header),
+  );
   await access.verify(credentials, call.getPeer());
   return access.authenticate(credentials, call.getPeer());
 }

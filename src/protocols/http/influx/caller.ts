@@ -1,6 +1,6 @@
 /** Authenticates the requests of the InfluxDB routes. */
 import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
-import { seriesCredentials } from "../../../engine/series/access/series-credentials.ts";
+import { parseSeriesCredentials } from "../../../engine/series/access/series-credentials.ts";
 import type { InfluxRequest } from "./influx-route.ts";
 
 /**
@@ -12,7 +12,7 @@ export async function authenticateCaller(
 ): Promise<SeriesCaller> {
   const { authorization } = headers;
   const header = typeof authorization === "string" ? authorization : undefined;
-  const credentials = seriesCredentials(query, header);
+  const credentials = parseSeriesCredentials(query, header);
   await access.verify(credentials, client);
   return access.authenticate(credentials, client);
 }

@@ -3,7 +3,7 @@
  * change of columns, starts a new table after a blank line. An error, which 1.x omits, is written
  * as a separate table.
  */
-import type { Cell, ResultSeries } from "../../../engine/series/results/query-result.ts";
+import type { ResultCell, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import { formatWithoutExponent } from "../../../influxql/plain-digits.ts";
 import { escapeTag } from "../../../models/series/index/series-tags.ts";
 import type { QueryEventStream } from "./encode-json.ts";
@@ -52,7 +52,7 @@ function rowsText({ name, tags, rows, types }: ResultSeries, unit: bigint): stri
   return text;
 }
 
-function cellText(cell: Cell): string {
+function cellText(cell: ResultCell): string {
   if (cell === null) return "";
   if (typeof cell === "number") return formatWithoutExponent(cell);
   return typeof cell === "object" ? `[${cell.join(" ")}]` : String(cell);

@@ -7,13 +7,13 @@
  * In chunked mode each chunk is a document on a separate line, with "partial":true if more follows.
  */
 import type {
-  Cell,
+  ResultCell,
   StatementMessage,
   QueryEvent,
   ResultSeries,
 } from "../../../engine/series/results/query-result.ts";
 import { printLocalTime, printTime } from "../../../influxql/print-expression.ts";
-import { zoneOffset } from "../../../influxql/select/compile/zone-time.ts";
+import { zoneOffsetLookupFor } from "../../../influxql/select/compile/zone-time.ts";
 
 /** The number of characters to buffer before sending them. */
 const PIECE_CHARS = 32 * 1024;
@@ -139,10 +139,10 @@ function tailText(series: ResultSeries | undefined, marksPartial = false): strin
 function rowsText(series: ResultSeries, unit: bigint | undefined): string {
   const { rows, types, timeZone } = series;
   const isTimed = types[0] === "time";
-  const zone = timeZone === undefined ? undefined : zoneOffset(timeZone);
+  const zone = timeZone === undefined ? undefined : zoneOffsetLookupFor(timeZone);
   const strings = new Map<string, string>();
   const texts: string[] = [];
-  let lastTime: Cell | undefined;
+  let lastTime: ResultCell | undefined;
   let timed = "";
   for (const row of rows) {
     let text = "[";
@@ -195,7 +195,7 @@ function endText({
 }
 
 function timeText(
-  cell: Cell,
+  cell: ResultCell,
   unit: bigint | undefined,
   zone: ((time: bigint) => bigint) | undefined,
 ): string {
@@ -205,7 +205,7 @@ function timeText(
 }
 
 /** Encodes a value as Go's JSON encoder does. */
-export function cellJson(cell: Cell): string {
+export function cellJson(cell: ResultCell): string {
   switch (typeof cell) {
     case "string":
       return goJsonString(cell);

@@ -7,7 +7,7 @@
  * several.
  */
 import type {
-  Cell,
+  ResultCell,
   QueryEvent,
   ResultSeries,
 } from "../../../engine/series/results/query-result.ts";
@@ -106,7 +106,7 @@ function addRows(packed: PackedSeries, series: ResultSeries, unit: bigint | unde
   packed.last = series;
 }
 
-function packCell(to: MsgpackWriter, cell: Cell, isFloat: boolean): void {
+function packCell(to: MsgpackWriter, cell: ResultCell, isFloat: boolean): void {
   if (cell === null) to.null();
   else if (typeof cell === "number" && (isFloat || !Number.isInteger(cell))) to.float(cell);
   else if (typeof cell === "number" || typeof cell === "bigint") to.integer(cell);

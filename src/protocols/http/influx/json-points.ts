@@ -12,11 +12,11 @@ import { CronosError } from "../../../base/errors.ts";
 import { parseJsonBytes } from "../../../base/plain-json.ts";
 import { normalizeToUtf8 } from "../../../base/plain-text.ts";
 import {
-  checkedName,
-  fieldKey,
+  requireNonEmptyName,
+  checkAndEscapeFieldName,
   formatPointValue,
 } from "../../../engine/series/results/point-lines.ts";
-import { seriesKey } from "../../../models/series/lines/series-key.ts";
+import { formatSeriesKey } from "../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "./convert-lines.ts";
 import { jsonItems, jsonMembers, parseJsonPart } from "./json-parts.ts";
 import type { JsonPart } from "./json-parts.ts";
@@ -114,12 +114,12 @@ function rowFormat(name: string, columns: readonly string[], unit: bigint) {
       }
       if (column === "time") time = ` ${timeOf(value, unit)}`;
       else if (column !== "sequence_number") {
-        keys[at] ??= fieldKey(column);
+        keys[at] ??= checkAndEscapeFieldName(column);
         fields += `${fields === "" ? " " : ","}${keys[at]}=${formatPointValue(column, value)}`;
       }
     }
     if (fields === "") return undefined;
-    series ??= seriesKey(checkedName("measurement", name), []);
+    series ??= formatSeriesKey(requireNonEmptyName("measurement", name), []);
     return series + fields + time;
   };
 }

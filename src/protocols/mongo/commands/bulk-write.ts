@@ -4,7 +4,10 @@
 import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import type { MaybePromise, Once } from "../../../engine/documents/documents-api.ts";
+import type {
+  MaybePromise,
+  RetryableWriteAttempt,
+} from "../../../engine/documents/documents-api.ts";
 import type { Documents } from "../../../engine/documents/documents.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
@@ -102,7 +105,7 @@ interface StatementContext {
   readonly documents: Documents;
   readonly context: CallContext;
   readonly args: CommandCall["args"];
-  readonly once: Once | undefined;
+  readonly once: RetryableWriteAttempt | undefined;
 }
 
 function runStatement(outer: StatementContext, statement: Statement): MaybePromise<Outcome> {

@@ -1,6 +1,6 @@
 /** Implements getMore and killCursors. */
 import { isCronosError } from "../../../base/errors.ts";
-import { documentOf, typeName } from "../../../bson/types.ts";
+import { documentOf, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -19,7 +19,7 @@ function getMore(call: CommandCall): MaybePromise<CommandReply> {
   const { cursors } = client.server;
   const id = args.value("getMore");
   if (typeof id !== "bigint") {
-    const wrong = `BSON field 'getMore.getMore' is the wrong type '${typeName(id)}'`;
+    const wrong = `BSON field 'getMore.getMore' is the wrong type '${typeNameOfValue(id)}'`;
     throw mqlError("TypeMismatch", `${wrong}, expected type 'long'`);
   }
   const batchSize = args.count("batchSize") ?? 0;

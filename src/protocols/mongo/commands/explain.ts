@@ -3,7 +3,7 @@ import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type {
   ExplainRequest,
-  Explanation,
+  ExplainResult,
   FindRequest,
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
@@ -103,7 +103,7 @@ export function explainQuery(
 }
 
 function executionStats(
-  found: Explanation,
+  found: ExplainResult,
   verbosity: string,
   { isCount = false }: ExplainRequest,
 ): BsonDocument {

@@ -1,5 +1,5 @@
 /** Commands about the replica set that hello reports. */
-import { BsonDate, documentOf, isDocument, typeName } from "../../../bson/types.ts";
+import { BsonDate, documentOf, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { replicaSetOperation } from "../access.ts";
@@ -57,7 +57,7 @@ function initiate(call: CommandCall): BsonDocument {
     return documentOf({ info2, me: replicaSetMembership(call.client).me });
   }
   const text = "Rejecting initiate with a set name that differs from the server's";
-  const shown = typeof name === "string" ? `'${name.slice(0, 100)}'` : typeName(name);
+  const shown = typeof name === "string" ? `'${name.slice(0, 100)}'` : typeNameOfValue(name);
   const state = `got ${shown}, expected '${setName}', which --mongo-replica-set changes`;
   throw mqlError("InvalidReplicaSetConfig", `${text}: ${state}`);
 }

@@ -6,7 +6,7 @@ import type { BucketStats, MaybePromise } from "../../../engine/documents/docume
 import { andThen, mapInOrder } from "../../../engine/documents/maybe-promise.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { cappedLimits } from "../../../models/documents/capped.ts";
-import type { BucketCheck } from "../../../models/documents/check-bucket.ts";
+import type { BucketCheckResult } from "../../../models/documents/check-bucket.ts";
 import { notSupportedOnViewError } from "../../../engine/documents/view-definition.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import {
@@ -154,7 +154,7 @@ function validate(call: CommandCall): MaybePromise<BsonDocument> {
   });
 }
 
-function checkFields(check: BucketCheck, skipped: readonly string[]): BsonDocument {
+function checkFields(check: BucketCheckResult, skipped: readonly string[]): BsonDocument {
   const { found, figures, misplaced, invalid, indexes } = check;
   const all = [{ name: "_id_", keys: found.documents, missing: 0, extra: misplaced }, ...indexes];
   const errors: string[] = [];

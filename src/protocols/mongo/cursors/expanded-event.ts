@@ -1,7 +1,7 @@
 /** Builds the extra fields that change events have with showExpandedEvents. */
 import { areEqual } from "../../../bson/compare.ts";
 import { Binary, documentOf } from "../../../bson/types.ts";
-import type { BsonDocument, NamedValues } from "../../../bson/types.ts";
+import type { BsonDocument, BsonFieldValues } from "../../../bson/types.ts";
 import type {
   BucketOptions,
   ChangedDefinition,
@@ -16,13 +16,13 @@ import {
 
 const SUBTYPE_UUID = 4;
 
-export function expandedEventFields(change: DocumentChange): NamedValues {
+export function expandedEventFields(change: DocumentChange): BsonFieldValues {
   const { kind, uuid, was, is, to, droppedUuid } = change;
   const collectionUUID = uuidOf(uuid);
   if (kind === "modify" && was !== undefined && is !== undefined) {
     return { collectionUUID, ...modification(was, is, collectionUUID) };
   }
-  let described: NamedValues | undefined;
+  let described: BsonFieldValues | undefined;
   const index = (is ?? was)?.index;
   if (index !== undefined) described = { indexes: [describeIndex(index)] };
   else if (is !== undefined) described = creation(is.options);
@@ -37,14 +37,18 @@ function uuidOf(bytes: Buffer | undefined): Binary | undefined {
   return bytes && new Binary(SUBTYPE_UUID, bytes);
 }
 
-function creation(options: BucketOptions): NamedValues {
+function creation(options: BucketOptions): BsonFieldValues {
   const shown = describeCollectionOptions(options);
   const hasIdIndex = !["viewOn", "clusteredIndex", "timeseries"].some((name) => shown.has(name));
   const idIndex = hasIdIndex ? describeIdIndex(options) : undefined;
   return { ...Object.fromEntries(shown), idIndex };
 }
 
-function modification(was: ChangedDefinition, is: ChangedDefinition, uuid?: Binary): NamedValues {
+function modification(
+  was: ChangedDefinition,
+  is: ChangedDefinition,
+  uuid?: Binary,
+): BsonFieldValues {
   const shown = Object.fromEntries(describeCollectionOptions(was.options));
   const collectionOptions = documentOf({ uuid, ...shown });
   if (was.index === undefined || is.index === undefined) {
@@ -67,17 +71,17 @@ function modification(was: ChangedDefinition, is: ChangedDefinition, uuid?: Bina
  * Returns a collection's options including default values, so that a change back to a default is
  * reported.
  */
-function optionsOf(options: BucketOptions): NamedValues {
+function optionsOf(options: BucketOptions): BsonFieldValues {
   const { validator = new Map(), validationLevel, validationAction, others = [] } = options;
   return { validator, validationLevel, validationAction, ...Object.fromEntries(others) };
 }
 
-function indexOptionsOf(index: IndexRequest): NamedValues {
+function indexOptionsOf(index: IndexRequest): BsonFieldValues {
   const { expireAfterSeconds, isHidden: hidden, isUnique: unique, preparesUnique = false } = index;
   return { expireAfterSeconds, hidden, unique, prepareUnique: preparesUnique };
 }
 
 /** Returns the fields of `own` that are missing or different in `other`. */
-function difference(own: NamedValues, other: NamedValues): BsonDocument {
+function difference(own: BsonFieldValues, other: BsonFieldValues): BsonDocument {
   return new Map([...documentOf(own)].filter(([name, value]) => !areEqual(value, other[name])));
 }

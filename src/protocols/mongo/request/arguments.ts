@@ -4,7 +4,7 @@
  */
 import { ElementCursor, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
-import { bsonTypes, nameOfType } from "../../../bson/types.ts";
+import { bsonTypes, typeNameOfCode } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -137,7 +137,7 @@ export class CommandArguments extends FieldReader {
 
   #wrongType(name: string, type: number, expected: string): Error {
     const field = `${this.owner}.${name}`;
-    const found = nameOfType(type);
+    const found = typeNameOfCode(type);
     const text = `BSON field '${field}' is the wrong type '${found}', expected type '${expected}'`;
     return mqlError("TypeMismatch", text);
   }

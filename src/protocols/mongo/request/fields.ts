@@ -3,7 +3,7 @@
  * them. A null value counts as missing, as in MongoDB.
  */
 import { toDouble } from "../../../bson/arithmetic.ts";
-import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
+import { isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { CronosError } from "../../../base/errors.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -97,7 +97,7 @@ export class FieldReader {
 
   /** Returns a TypeMismatch error. `expected` is one type name, or a list in brackets. */
   #mismatch(name: string, expected: string): CronosError {
-    const type = typeName(this.#read(name));
+    const type = typeNameOfValue(this.#read(name));
     const field = `${this.owner}.${name}`;
     const types = `expected type${expected.startsWith("[") ? "s" : ""} '${expected}'`;
     const text = `BSON field '${field}' is the wrong type '${type}', ${types}`;

@@ -1,5 +1,5 @@
 /** Validates the names of databases and collections. */
-import { typeName } from "../../../bson/types.ts";
+import { typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { FieldReader } from "./fields.ts";
 
@@ -45,7 +45,7 @@ export function requireCollectionName(
 ): string {
   const name = args.value(args.name);
   if (typeof name !== "string") {
-    const type = typeName(name);
+    const type = typeNameOfValue(name);
     throw mqlError("InvalidNamespace", `collection name has invalid type ${type}`);
   }
   checkCollectionName(args.database, name);

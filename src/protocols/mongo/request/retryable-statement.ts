@@ -1,5 +1,5 @@
 /** Identifies the statements of retryable writes, so that each is applied only once. */
-import type { Once } from "../../../engine/documents/documents-api.ts";
+import type { RetryableWriteAttempt } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandCall } from "../command.ts";
 
@@ -12,7 +12,7 @@ export function retryableStatementId(
   { once }: Pick<CommandCall, "once">,
   statement: number,
   multi?: string,
-): Once | undefined {
+): RetryableWriteAttempt | undefined {
   if (once === undefined) return undefined;
   if (multi !== undefined) {
     throw mqlError("InvalidOptions", `Cannot use (or request) retryable writes with ${multi}`);

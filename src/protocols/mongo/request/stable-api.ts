@@ -2,7 +2,7 @@
  * Enforces MongoDB's Stable API. A client declares the API version, and with apiStrict anything
  * outside that version is rejected.
  */
-import { isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandArguments } from "./arguments.ts";
@@ -51,7 +51,7 @@ export function checkStableApi(args: CommandArguments, command: string): void {
 function booleanIn(args: CommandArguments, name: string): boolean | undefined {
   const value = args.value(name) ?? undefined;
   if (value === undefined || typeof value === "boolean") return value;
-  const wrong = `BSON field '${args.name}.${name}' is the wrong type '${typeName(value)}'`;
+  const wrong = `BSON field '${args.name}.${name}' is the wrong type '${typeNameOfValue(value)}'`;
   throw mqlError("TypeMismatch", `${wrong}, expected type 'bool'`);
 }
 

@@ -8,7 +8,7 @@ import {
   finishSteppedWrite,
   PARTLY_APPLIED_NOTE,
 } from "../../../engine/documents/committed-in-steps.ts";
-import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
+import type { AtomicCallback } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import { LookaheadCursor } from "./lookahead-cursor.ts";
@@ -36,7 +36,7 @@ export interface ChangeCursorOptions extends Omit<DocumentsCursorOptions, "shape
   readonly isAll: boolean;
   readonly change: ChangeDocuments;
   /** The upsert to run if no document matches. */
-  readonly onNone?: AtomicWork<readonly BsonValue[]> | undefined;
+  readonly onNone?: AtomicCallback<readonly BsonValue[]> | undefined;
 }
 
 export class ChangeCursor implements BucketCursor {

@@ -5,7 +5,7 @@
  */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { Explanation, MaybePromise } from "../../../engine/documents/documents-api.ts";
+import type { ExplainResult, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { RespClient } from "../command.ts";
@@ -42,7 +42,7 @@ export function bucketExplain(
   );
 }
 
-function analysisOf(explanation: Explanation): ReplyFields {
+function analysisOf(explanation: ExplainResult): ReplyFields {
   const { keysExamined, documentsExamined, documentsReturned, durationMs } = explanation;
   if (keysExamined === undefined) return {};
   return {

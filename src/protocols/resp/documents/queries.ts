@@ -1,6 +1,6 @@
 /** Implements BUCKET.QUERY, UPDATE and DELETE, and the commands that manage their cursors. */
 import type { BsonValue } from "../../../bson/types.ts";
-import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
+import type { AtomicCallback } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
@@ -116,7 +116,7 @@ interface Change {
   readonly asked: Query;
   readonly options: BucketOptions;
   readonly change: ChangeDocuments;
-  readonly onNone?: AtomicWork<readonly BsonValue[]> | undefined;
+  readonly onNone?: AtomicCallback<readonly BsonValue[]> | undefined;
 }
 
 function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): MaybePromise<void> {

@@ -6,7 +6,7 @@ import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import { errorCountedField } from "../../../engine/scripts/redis-library.ts";
 import { chargeAllocation } from "../../../lua/runtime/meter.ts";
 import { toNumber } from "../../../lua/runtime/numbers.ts";
-import { STRING_BYTES } from "../../../lua/runtime/operators.ts";
+import { STRING_OVERHEAD_BYTES } from "../../../lua/runtime/operators.ts";
 import { Table, tableOf } from "../../../lua/runtime/values.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 
@@ -51,7 +51,7 @@ function read(input: Input): Value {
 function readBody(input: Input, type: string, length: number): Value {
   if (length < 0) return false;
   if (type === "$" || type === "=") {
-    chargeAllocation(STRING_BYTES);
+    chargeAllocation(STRING_OVERHEAD_BYTES);
     const text = decodeLatin1(input.bytes, input.at, input.at + length);
     input.at += length + 2;
     if (type === "$") return text;

@@ -4,7 +4,7 @@
  */
 import { isCronosError } from "../../../../base/errors.ts";
 import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
-import { seriesKey } from "../../../../models/series/lines/series-key.ts";
+import { formatSeriesKey } from "../../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "../convert-lines.ts";
 import type { DroppedSampleCounter } from "../dropped-samples.ts";
 import { invalidOtlp } from "./messages.ts";
@@ -111,7 +111,7 @@ export class OtlpLineConverter {
     const point = asMessage(this.#encoding.decode(part), "a data point");
     const time = asInteger(point.get("timeUnixNano"), "timeUnixNano", "unsigned");
     if (time === 0n) throw invalidOtlp("a data point has no timeUnixNano");
-    const key = seriesKey(context.metric, [...withTags(context, attributesIn(point)).tags]);
+    const key = formatSeriesKey(context.metric, [...withTags(context, attributesIn(point)).tags]);
     const all = fieldsOfPoint(point, part.type);
     const { length: exemplars } = repeatedField(point, "exemplars");
     this.#drops.add("exemplar", `exemplars of ${name} are not stored`, exemplars);

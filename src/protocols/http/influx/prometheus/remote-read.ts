@@ -3,7 +3,7 @@ import { CronosError } from "../../../../base/errors.ts";
 import { encodeBytesField } from "../../../../base/protobuf.ts";
 import type { QueryEvent, ResultSeries } from "../../../../engine/series/results/query-result.ts";
 import { quoteName, quoteString } from "../../../../influxql/quote.ts";
-import { MS_NS } from "../../../../models/series/catalog/series-time.ts";
+import { MILLISECOND_NS } from "../../../../models/series/catalog/series-time.ts";
 import type { Label, LabelMatcher, RemoteReadQuery, Sample } from "./messages.ts";
 import { readRequestCodec, timeSeriesCodec } from "./messages.ts";
 import { staleSample } from "./stale-marker.ts";
@@ -125,7 +125,7 @@ function samplesOf({ rows }: ResultSeries): Buffer[] {
   };
   for (const [time, value, isStale] of rows) {
     if (typeof time !== "bigint") continue;
-    const timestamp = Number(time / MS_NS);
+    const timestamp = Number(time / MILLISECOND_NS);
     if (typeof value === "number" || typeof value === "bigint") {
       samples.push({ value: Number(value), timestamp });
     } else if (isStale === true) {

@@ -11,7 +11,7 @@ import { asBuffer } from "../../../../base/as-buffer.ts";
 import { CronosError, isCronosError } from "../../../../base/errors.ts";
 import { ProtobufReader, wireBytes, wireFixed64, wireVarint } from "../../../../base/protobuf.ts";
 import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
-import { seriesKey } from "../../../../models/series/lines/series-key.ts";
+import { formatSeriesKey } from "../../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "../convert-lines.ts";
 import type { DroppedSampleCounter } from "../dropped-samples.ts";
 import { isStaleMarker } from "./stale-marker.ts";
@@ -187,7 +187,7 @@ class Labels {
   /** Returns the series key that starts each line, or undefined if `fault` is set. */
   key(): string | undefined {
     if (this.#open !== undefined) this.fault ??= "has an odd number of labels_refs";
-    return this.fault === undefined ? seriesKey(this.metric, [...this.#values]) : undefined;
+    return this.fault === undefined ? formatSeriesKey(this.metric, [...this.#values]) : undefined;
   }
 
   #add(label: string | undefined, value: string | undefined): void {
